@@ -153,7 +153,8 @@ export class RunningSubject {
       const answer = await http({ host, port }, 'GET', '/v1/status/leader').catch(() => undefined);
       const nowMs = performance.now() - this.#startedMs;
       if (answer !== undefined) answerMs ??= nowMs;
-      if (answer?.status === 200 && answer.text.length > '""'.length) return { answerMs: answerMs!, leaderMs: nowMs };
+      // In `-dev` a line's end follows, also behind the empty name of no leader.
+      if (answer?.status === 200 && JSON.parse(answer.text) !== '') return { answerMs: answerMs!, leaderMs: nowMs };
       await pause(pollMs);
     }
   }
