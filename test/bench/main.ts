@@ -1,11 +1,12 @@
 /**
  * `npm run bench`: Portolan beside Consul, in ten minutes; writes results/consul.md and its picture.
  * `-- --node PATH` runs the agent with another Node.js, also several beside each other; `--quick` says in two minutes whether it works;
+ * `--former PATH` puts the `dist/portolan.js` of an earlier build beside them;
  * `--only registration,memory,churn,start,agent-answers,catalog-answers,peer` measures other things; `--record NAME` names the report.
  */
 import { existsSync } from 'node:fs';
 import { loadavg } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { engineSkipReason } from '../engine/support/dockerd.ts';
 import { measureAgentAnswers, measureCatalogAnswers } from './answers.ts';
@@ -37,6 +38,7 @@ const { values } = parseArgs({
     only: { type: 'string', multiple: true },
     quick: { type: 'boolean', default: false },
     node: { type: 'string', multiple: true, default: [process.execPath] },
+    former: { type: 'string' },
     record: { type: 'string' },
   },
 });
@@ -49,7 +51,8 @@ if (unknown !== undefined) {
 const root = process.cwd();
 const bundle = join(root, '.cache', 'bench', 'portolan.js');
 if (!existsSync(bundle)) throw new Error('start the bench with: npm run bench');
-const context: Context = { root, bundle, quick: values.quick, nodes: values.node };
+const former = values.former === undefined ? undefined : resolve(values.former);
+const context: Context = { root, bundle, former, quick: values.quick, nodes: values.node };
 const color = process.stdout.isTTY && (process.env['NO_COLOR'] ?? '') === '';
 const loadAtStart = loadavg()[0]!;
 const sections: Section[] = [];
@@ -69,6 +72,7 @@ writeReport(
   values.record ?? (isComparison ? 'consul' : 'latest'),
   describeMachine(root, loadAtStart),
   sections,
+  values.only === undefined ? undefined : `npm run bench -- --only ${wanted.join(',')}`,
 );
 const missed = sections.flatMap(({ title, rows }) =>
   rows.filter(({ kept }) => kept === false).map(({ cells }) => `${title}: ${cells[0]}`),

@@ -2,7 +2,14 @@
 import type { Context } from './support/context.ts';
 import { progress, type Section, show } from './support/report.ts';
 import { median, quantile } from './support/stats.ts';
-import { consulOrReason, portolan, RunningSubject, type StartTimes, type Subject } from './support/subject.ts';
+import {
+  consulOrReason,
+  portolan,
+  RunningSubject,
+  type StartTimes,
+  type Subject,
+  takingTurns,
+} from './support/subject.ts';
 
 const rounds = 20;
 const quickRounds = 4;
@@ -15,17 +22,14 @@ export async function measureStart(context: Context): Promise<Section> {
   const subjects: readonly Subject[] = [portolan(context.bundle), ...(typeof peer === 'string' ? [] : [peer])];
   const times = new Map<string, StartTimes[]>(subjects.map(({ name }) => [name, []]));
   const total = context.quick ? quickRounds : rounds;
-  for (let round = 0; round < total; round++) {
-    // Alternating order, so that neither always has the warmer machine.
-    for (const subject of round % 2 === 0 ? subjects : subjects.toReversed()) {
-      const running = new RunningSubject(subject, { port });
-      try {
-        times.get(subject.name)!.push(await running.started());
-      } finally {
-        await running.stop();
-      }
+  for (const subject of takingTurns(subjects, total)) {
+    const running = new RunningSubject(subject, { port });
+    try {
+      const made = times.get(subject.name)!.push(await running.started());
+      progress(`start: ${subject.name}, ${made} of ${total}`);
+    } finally {
+      await running.stop();
     }
-    progress(`start: ${round + 1} of ${total}`);
   }
   const figures = subjects.map(({ name }) => {
     const answer = times.get(name)!.map(({ answerMs }) => answerMs);

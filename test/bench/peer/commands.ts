@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { progress } from '../support/report.ts';
-import { RunningSubject, type Subject } from '../support/subject.ts';
+import { RunningSubject, type Subject, subjectEnv, takingTurns } from '../support/subject.ts';
 import type { Extent } from './extent.ts';
 import type { Figure, Note } from './figures.ts';
 
@@ -15,6 +15,7 @@ const commands: readonly { readonly ours: string; readonly theirs: string }[] = 
   { ours: 'members', theirs: 'members' },
 ];
 const startFigure: Figure = { name: '`-dev`: start to leader', unit: 'ms', less: true, goal: 1.7 };
+const answerFigure: Figure = { name: '`-dev`: start to the first answer', unit: 'ms', less: true };
 
 export async function measureStarts(
   subjects: readonly Subject[],
@@ -23,14 +24,14 @@ export async function measureStarts(
   note: Note,
 ): Promise<void> {
   progress('starts');
-  for (let made = 0; made < extent.starts; made++) {
-    for (const subject of made % 2 === 0 ? subjects : subjects.toReversed()) {
-      const running = new RunningSubject(subject, { port });
-      try {
-        note(startFigure, subject.name, (await running.started()).leaderMs);
-      } finally {
-        await running.stop();
-      }
+  for (const subject of takingTurns(subjects, extent.starts)) {
+    const running = new RunningSubject(subject, { port });
+    try {
+      const { answerMs, leaderMs } = await running.started();
+      note(startFigure, subject.name, leaderMs);
+      note(answerFigure, subject.name, answerMs);
+    } finally {
+      await running.stop();
     }
   }
 }
@@ -45,10 +46,10 @@ export async function measureCommands(
   for (const { ours, theirs } of commands) {
     progress(`command ${ours}`);
     const figure: Figure = { name: `processor time of \`${ours}\``, unit: 'ms', less: true, goal: 1.25 };
-    for (const [at, { name, command, isPeer }] of subjects.entries()) {
+    for (const [at, { name, command, isPeer }] of takingTurns([...subjects.entries()], extent.rounds)) {
       const { address, target } = agents[at]!;
       const words = [...command.slice(1), isPeer ? theirs : ours];
-      const env = { ...process.env, CONSUL_HTTP_ADDR: `${address}:${target.port}` };
+      const env = { ...subjectEnv, CONSUL_HTTP_ADDR: `${address}:${target.port}` };
       await run(command[0]!, words, { env });
       const beforeMs = endedChildrenMs();
       for (let made = 0; made < extent.commands; made++) await run(command[0]!, words, { env });

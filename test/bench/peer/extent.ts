@@ -5,8 +5,9 @@ export interface Extent {
   /** Length of one load, and of the one before them that does not count (s). */
   readonly loadS: number;
   readonly warmUpS: number;
+  /** Many, because Consul waits a random time before it elects itself. */
   readonly starts: number;
-  /** Runs of each command. */
+  /** Runs of each command in a round: the system counts their time in steps of 10 ms. */
   readonly commands: number;
   /** From leader to the look at the idle agent, and its length (ms). */
   readonly settleMs: number;
@@ -23,13 +24,13 @@ export interface Extent {
   readonly writesS: number;
 }
 
-/** Eight minutes beside Consul, and about three for each further Node.js. */
+/** Ten minutes beside Consul, and about five for each further program. */
 export const complete: Extent = {
   rounds: 3,
   loadS: 2,
   warmUpS: 1,
-  starts: 8,
-  commands: 10,
+  starts: 21,
+  commands: 20,
   settleMs: 8_000,
   idleMs: 15_000,
   watchers: 10_000,
@@ -37,7 +38,7 @@ export const complete: Extent = {
   services: 10_000,
   growth: [1_000, 3_000],
   growthOfOurs: 20_000,
-  writesS: 5,
+  writesS: 10,
 };
 
 /** Says whether it works, in two minutes. */

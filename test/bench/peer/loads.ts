@@ -1,7 +1,7 @@
 /** Loads on running programs: each figure of one after the other, so that all have the same minute of the machine. */
 import { dnsLoad, httpLoad, type Throughput } from '../support/load.ts';
 import { progress } from '../support/report.ts';
-import type { RunningSubject } from '../support/subject.ts';
+import { type RunningSubject, takingTurns } from '../support/subject.ts';
 import type { Extent } from './extent.ts';
 import type { Figure, Note } from './figures.ts';
 
@@ -47,10 +47,8 @@ export async function measureLoads(
   for (const figure of figures) {
     progress(figure.name);
     for (const subject of subjects) await figure.load(subject, warmUpS);
-    for (let round = 0; round < rounds; round++) {
-      for (const subject of round % 2 === 0 ? subjects : subjects.toReversed()) {
-        note(figure, subject.name, (await figure.load(subject, loadS)).perSecond);
-      }
+    for (const subject of takingTurns(subjects, rounds)) {
+      note(figure, subject.name, (await figure.load(subject, loadS)).perSecond);
     }
   }
 }

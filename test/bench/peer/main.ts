@@ -62,6 +62,10 @@ export async function measurePeer(context: Context): Promise<Section> {
     ...portolan(context.bundle, node),
     name: `Portolan, Node ${major(node)}`,
   }));
+  if (context.former !== undefined) {
+    const node = context.nodes.at(-1)!;
+    ours.push({ ...portolan(context.former, node), name: `${revision(context.former)}, Node ${major(node)}` });
+  }
   const subjects = [...ours, peer];
   const extent = context.quick ? quick : complete;
   const findings = new Findings();
@@ -72,12 +76,10 @@ export async function measurePeer(context: Context): Promise<Section> {
   await measureRights(subjects, extent, note);
   await measureClients(subjects, peer, extent, note);
   for (const subject of subjects) await measureGrowth(subject, port, extent, note);
-  for (const servers of [1, 3] as const) {
-    for (const subject of subjects) await measureWrites(subject, servers, port, extent, note);
-  }
+  for (const servers of [1, 3] as const) await measureWrites(subjects, servers, port, extent, note);
   return findings.section(
     title,
-    `The same configuration for all, loopback, medians of ${extent.rounds} loads of ${extent.loadS} s, the programs taking turns. \`-dev\` is asked by ${clientsOfDev} clients at a time, a server with its log on disk by ${clientsOfServer}; the generators (wrk, dnsperf) share the machine. Consul's idle memory has ${registratorMb} MB of a registrator added. Its counterpart of \`health\` is \`members\`.`,
+    `The same configuration for all, loopback, medians of ${extent.rounds} loads of ${extent.loadS} s (writes: ${extent.writesS} s) and of ${extent.starts} starts, the programs taking turns, without \`NODE_EXTRA_CA_CERTS\`. \`-dev\` is asked by ${clientsOfDev} clients at a time, a server with its log on disk by ${clientsOfServer}; the generators (wrk, dnsperf) share the machine. Consul's idle memory has ${registratorMb} MB of a registrator added. Its counterpart of \`health\` is \`members\`.`,
     ours.map(({ name }) => name),
     peer.name,
   );
@@ -174,6 +176,11 @@ async function measureClients(subjects: readonly Subject[], peer: Subject, exten
   } finally {
     await server.stop();
   }
+}
+
+function revision(bundle: string): string {
+  const said = execFileSync(process.execPath, [bundle, 'version']).toString();
+  return /^Revision (\w{7})/m.exec(said)?.[1] ?? 'former';
 }
 
 function major(node: string): string {

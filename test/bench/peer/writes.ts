@@ -1,29 +1,46 @@
 /** Durable writes: each acknowledged one is synced to disk by a majority of one or three servers. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { httpLoad } from '../support/load.ts';
-import { progress } from '../support/report.ts';
 import { RunningSubject, type Subject } from '../support/subject.ts';
 import type { Extent } from './extent.ts';
 import type { Note } from './figures.ts';
+import { type LoadFigure, measureLoads } from './loads.ts';
 
 const clients = 32;
 const keys = 10_000;
 const valueBytes = 64;
 /** Ports of one server. */
 const portsEach = 10;
-/** The ratio that the build before these measurements had. */
+/** The ratios of the first release, in loads of the same number and length (results/servers.md). */
 const goals: Readonly<Record<number, number>> = { 1: 1.68, 3: 1.71 };
 
 export async function measureWrites(
-  subject: Subject,
+  subjects: readonly Subject[],
   servers: 1 | 3,
   port: number,
   extent: Extent,
   note: Note,
 ): Promise<void> {
-  progress(`durable writes, ${servers} servers: ${subject.name}`);
+  const clusters = subjects.map((subject, at) => startCluster(subject, servers, port + at * servers * portsEach));
+  const load = { path: '/v1/kv/load/', connections: clients, body: 'x'.repeat(valueBytes), keys };
+  const figure: LoadFigure = {
+    name: `durable writes by ${clients}, ${servers} server${servers === 1 ? '' : 's'}`,
+    unit: 'writes/s',
+    goal: goals[servers]!,
+    load: (leader, seconds) => httpLoad(leader, load, seconds),
+  };
+  try {
+    await Promise.all(clusters.flat().map((server) => server.started()));
+    const leaders = await Promise.all(clusters.map(leaderOf));
+    await measureLoads(leaders, [figure], { ...extent, loadS: extent.writesS }, note);
+  } finally {
+    await Promise.all(clusters.flat().map((server) => server.stop()));
+  }
+}
+
+function startCluster(subject: Subject, servers: number, port: number): readonly RunningSubject[] {
   const portOf = (at: number): number => port + at * portsEach;
-  const running = Array.from(
+  return Array.from(
     { length: servers },
     (_, at) =>
       new RunningSubject(subject, {
@@ -33,17 +50,6 @@ export async function measureWrites(
         args: servers === 1 ? [] : [`-retry-join=127.0.0.1:${portOf((at + 1) % servers) + 3}`, '-retry-interval=1s'],
       }),
   );
-  try {
-    await Promise.all(running.map((server) => server.started()));
-    const leader = await leaderOf(running);
-    const load = { path: '/v1/kv/load/', connections: clients, body: 'x'.repeat(valueBytes), keys };
-    await httpLoad(leader, load, extent.warmUpS);
-    const { perSecond } = await httpLoad(leader, load, extent.writesS);
-    const name = `durable writes by ${clients}, ${servers} server${servers === 1 ? '' : 's'}`;
-    note({ name, unit: 'writes/s', goal: goals[servers]! }, subject.name, perSecond);
-  } finally {
-    await Promise.all(running.map((server) => server.stop()));
-  }
 }
 
 /** The one that the others follow, once all know it. */

@@ -52,6 +52,11 @@ export function portolan(bundle: string, node: string = process.execPath): Subje
   return { name: 'Portolan', command: [node, bundle], isPeer: false };
 }
 
+/** Who takes a turn, round after round: forth and back, so that none always has the warmer machine. */
+export function takingTurns<T>(subjects: readonly T[], rounds: number): readonly T[] {
+  return Array.from({ length: rounds }, (_, round) => (round % 2 === 0 ? subjects : subjects.toReversed())).flat();
+}
+
 /** The real Consul, fetched when it is not there; or why it cannot be had. */
 export function consulOrReason(root: string): Subject | string {
   const script = join(root, 'test/bench/support/peer.sh');
@@ -67,6 +72,12 @@ export function consulOrReason(root: string): Subject | string {
 
 /** An agent finds the engine of whoever measures by itself, and would watch and check the containers there. */
 const noEngine = 'unix:///nonexistent/portolan-bench/docker.sock';
+
+/**
+ * Of all that is measured. Node.js 20 reads the certificates that a machine behind a proxy names before it runs any
+ * program, which takes longer than a whole command; nothing here speaks TLS.
+ */
+export const subjectEnv: NodeJS.ProcessEnv = { ...process.env, DOCKER_HOST: noEngine, NODE_EXTRA_CA_CERTS: undefined };
 
 /** Those that a bench which is broken off would leave behind. */
 const running = new Set<ChildProcess>();
@@ -121,7 +132,7 @@ export class RunningSubject {
     this.#startedMs = performance.now();
     this.#child = spawn(words[0]!, words.slice(1), {
       cwd: this.#cwd,
-      env: { ...process.env, DOCKER_HOST: noEngine, ...env },
+      env: { ...subjectEnv, ...env },
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     running.add(this.#child);
