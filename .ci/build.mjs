@@ -209,21 +209,21 @@ async function buildPart(entry, name) {
 
 await mkdir(new URL('dist/parts/', root), { recursive: true });
 const first = await buildPart('src/main.ts', firstPart);
-// CommonJS where its folder says so, and an ES module where somebody has copied it as such: both find the part.
-// Who installs that file alone is told what belongs to it.
+// As CommonJS it has the first part in it: to find and load a second file is a twentieth of a quick command. Where somebody
+// has copied it as an ES module, it imports the part. Who installs this file alone is told what belongs to it.
+const firstText = (await readFile(new URL(`dist/parts/${first}`, root), 'utf8')).replace(
+  /\/\/# sourceMappingURL=.*/,
+  '',
+);
 const loader = `#!/usr/bin/env node
-const explain = (error) => {
-  if (!/^Cannot find module .*${first}/.test(error?.message)) throw error;
-  console.error(process.argv[1] + ' is not whole: copy the folder dist/parts of the same build to where it is, as "parts"');
-  process.exit(1);
-};
-if (typeof require !== 'function') import('./parts/${first}').catch(explain);
-else {
-  try {
-    require('./parts/${first}');
-  } catch (error) {
-    explain(error);
-  }
+if (typeof require === 'function' && require('node:fs').existsSync(__dirname + '/parts/${first}')) {
+  (function (__dirname) {${firstText}})(__dirname + '/parts');
+} else {
+  import('./parts/${first}').catch((error) => {
+    if (!/^Cannot find module .*${first}/.test(error?.message)) throw error;
+    console.error(process.argv[1] + ' is not whole: copy the folder dist/parts of the same build to where it is, as "parts"');
+    process.exit(1);
+  });
 }
 `;
 await writeFile(new URL('dist/package.json', root), '{ "type": "commonjs" }\n');

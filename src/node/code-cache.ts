@@ -15,7 +15,6 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { join } from 'node:path';
 
 /**
  * What a small source's code is sealed with, so that it comes back only whole and for this source: source and code once
@@ -41,13 +40,13 @@ export function foldersOf(program: string, env: NodeJS.ProcessEnv): readonly Cac
   const user = process.getuid?.();
   // Without users there is no telling who has written a file.
   if (user === undefined) return [];
-  const home = env.XDG_CACHE_HOME || (env.HOME && join(env.HOME, '.cache'));
+  const home = env.XDG_CACHE_HOME || (env.HOME && `${env.HOME}/.cache`);
   const beside = ownerOf(program);
   const folders: CacheFolder[] = [];
-  if (beside !== undefined) folders.push({ path: join(program, 'cache'), owner: beside, isOurs: beside === user });
+  if (beside !== undefined) folders.push({ path: `${program}/cache`, owner: beside, isOurs: beside === user });
   // `sudo` may keep HOME, and some give services one that is everybody's.
   if (home && ownerOf(env.XDG_CACHE_HOME || env.HOME!) === user) {
-    folders.push({ path: join(home, 'portolan'), owner: user, isOurs: true });
+    folders.push({ path: `${home}/portolan`, owner: user, isOurs: true });
   }
   return folders;
 }
@@ -68,7 +67,7 @@ export class CodeCache {
   /** The code kept for the part with this source, if there is any that can be trusted. */
   read(part: string, source: Uint8Array): Buffer | undefined {
     for (const { path, owner } of this.#folders) {
-      const kept = readTrusted(join(path, this.#fileName(part)), owner);
+      const kept = readTrusted(`${path}/${this.#fileName(part)}`, owner);
       const code = kept && unsealed(kept, source);
       if (code !== undefined) return code;
     }
@@ -80,7 +79,7 @@ export class CodeCache {
     const folder = this.#folders.find(({ isOurs }) => isOurs);
     if (folder === undefined) return;
     const name = this.#fileName(part);
-    const draft = join(folder.path, `.${name}.${process.pid}`);
+    const draft = `${folder.path}/.${name}.${process.pid}`;
     try {
       mkdirSync(folder.path, { recursive: true, mode: 0o755 });
     } catch {
@@ -90,9 +89,9 @@ export class CodeCache {
       const code = make();
       writeFileSync(draft, Buffer.concat([code, ...sealOf(source, code)]), { flag: 'wx', mode: fileMode });
       // All at once: another start may be reading.
-      renameSync(draft, join(folder.path, name));
+      renameSync(draft, `${folder.path}/${name}`);
       for (const other of readdirSync(folder.path)) {
-        if (isFormer(other, part)) rmSync(join(folder.path, other), { force: true });
+        if (isFormer(other, part)) rmSync(`${folder.path}/${other}`, { force: true });
       }
     } catch {
       rmSync(draft, { force: true });

@@ -2,9 +2,11 @@
  * Loads the parts that the program is built in (.ci/build.mjs), each when it is first needed. Compiling is most of what
  * a start costs, so what V8 has compiled is kept for the next one. Short commands need no part but the first, so what
  * loading takes of Node is loaded with the second.
+ *
+ * Paths are put together without node:path, here and in the cache: it looks at every letter, for which V8 starts its
+ * optimising compiler in a command that is over before that is done.
  */
 import { closeSync, openSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Script } from 'node:vm';
 import { CodeCache, foldersOf } from './code-cache.ts';
 
@@ -47,8 +49,8 @@ export function startFor(name: string): void {
 export function loadPart(folder: string, name: string): unknown {
   const known = loaded.get(name);
   if (known !== undefined) return known.exports;
-  const filename = join(folder, name);
-  const source = readPart(folder, name);
+  const filename = `${folder}/${name}`;
+  const source = readPart(filename, name);
   // The first one asks for others at once or never.
   if (loaded.size > 0) holdAskedFor(folder, source);
   if (cache === undefined) {
@@ -77,9 +79,9 @@ function requireFor(filename: string): NodeJS.Require {
   return require as NodeJS.Require;
 }
 
-function readPart(folder: string, name: string): Buffer {
+function readPart(filename: string, name: string): Buffer {
   const file = held.get(name);
-  if (file === undefined) return readFileSync(join(folder, name));
+  if (file === undefined) return readFileSync(filename);
   held.delete(name);
   try {
     return readFileSync(file);
@@ -95,7 +97,7 @@ function holdAskedFor(folder: string, source: Buffer): void {
     const name = source.toString('latin1', start, source.indexOf('"', start));
     if (loaded.has(name) || held.has(name)) continue;
     try {
-      held.set(name, openSync(join(folder, name), 'r'));
+      held.set(name, openSync(`${folder}/${name}`, 'r'));
     } catch {
       // Whoever needs it hears of it.
     }
