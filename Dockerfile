@@ -23,6 +23,8 @@ RUN set -e; \
     rm -rf /usr/local/lib/node_modules /usr/local/bin/npm /usr/local/bin/npx /usr/local/bin/corepack \
       /usr/local/bin/yarn /usr/local/bin/yarnpkg /opt/yarn-*
 COPY docker/passwd docker/group /etc/
+COPY --from=build /build/dist/portolan.js /usr/local/lib/portolan/portolan.cjs
+# Its name in the first release, for entry points that have it.
 COPY --from=build /build/dist/portolan.js /usr/local/lib/portolan/portolan.mjs
 COPY --from=build /build/dist/parts/*.cjs /usr/local/lib/portolan/parts/
 COPY --from=build /build/dist/ui /usr/local/lib/portolan/ui

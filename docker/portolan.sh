@@ -2,7 +2,9 @@
 # The command. `portolan health` is asked every few seconds by whoever watches over a container, and a start of Node for
 # each answer would weigh on a busy host just when the agent is needed. So the shell asks by itself whether the agent
 # answers; whatever is not a plain yes goes to the program, which names the reason.
-program=/usr/local/lib/portolan/portolan.mjs
+program=/usr/local/lib/portolan/portolan.cjs
+# Installed under this name it works as well, but each start waits for Node's loader of ES modules.
+[ -e "$program" ] || program=/usr/local/lib/portolan/portolan.mjs
 
 # The status of an agent's answer and the last line of its body. Half a minute is what the image gives the whole probe.
 ask() {

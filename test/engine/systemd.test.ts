@@ -105,7 +105,7 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
     await copyFile(process.execPath, join(dir, 'local/bin/node'));
     await copyFile(join(repository, 'docker/portolan.sh'), join(dir, 'local/bin/portolan'));
     await chmod(join(dir, 'local/bin/portolan'), 0o755);
-    copyProgram(join(repository, 'dist/portolan.js'), join(dir, 'local/lib/portolan/portolan.mjs'));
+    copyProgram(join(repository, 'dist/portolan.js'), join(dir, 'local/lib/portolan/portolan.cjs'));
     await mkdir(join(dir, 'units'));
     for (const unit of neededUnits) await copyFile(join(units, unit), join(dir, 'units', unit));
     await symlink('multi-user.target', join(dir, 'units/default.target'));

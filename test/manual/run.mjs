@@ -69,7 +69,7 @@ function installations() {
     { expected: version },
   );
   step('a tarball of a fresh clone has all to build from', `npm pack --dry-run ${clone} 2>&1`, {
-    expected: /deploy\/portolan\.js[^]*src\/main\.ts/,
+    expected: /deploy\/portolan\.cjs[^]*src\/main\.ts/,
   });
   step('npm uninstall -g', 'npm uninstall -g portolan && ! command -v portolan');
   // What `npm start` does first. Below there may be no way to the registry.

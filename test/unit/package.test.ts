@@ -1,4 +1,5 @@
 // What package.json must have, and must not have, so that every way of installing gives the program.
+import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { expect, test } from 'vitest';
@@ -24,6 +25,14 @@ test('npm prepares a git address with the one script that mends what it does und
 test('the command is there without a build, and what it builds from is in the package', () => {
   expect(existsSync(resolve(root, bin['portolan']!))).toBe(true);
   for (const name of ['deploy', 'dist', 'src', '.ci', 'tsconfig.json']) expect(files).toContain(name);
+});
+
+test("the command starts without Node's loader of ES modules", () => {
+  const tell = 'process.on("exit", () => console.log(process.moduleLoadList.slice(before).join()))';
+  const script = `const before = process.moduleLoadList.length; ${tell}; require('node:module').runMain()`;
+  const said = execFileSync(process.execPath, ['-e', script, resolve(root, bin['portolan']!), 'version']).toString();
+  expect(said).toMatch(/^Portolan v/);
+  expect(said).not.toContain('modules/esm');
 });
 
 test('the bundle holds all packages, so an install brings none', () => {

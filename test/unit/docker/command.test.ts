@@ -10,6 +10,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 
 const source = readFileSync(resolve(import.meta.dirname, '../../../docker/portolan.sh'), 'utf8');
 let dir: string;
+let program: string;
 let agent: Server;
 let status = 200;
 let body = '';
@@ -19,7 +20,12 @@ beforeAll(async () => {
   agent = createServer((_, response) => response.writeHead(status).end(body));
   await new Promise<void>((done) => agent.listen(0, '127.0.0.1', done));
   const { port } = agent.address() as AddressInfo;
-  writeFileSync(join(dir, 'portolan.sh'), source.replaceAll('8500', String(port)));
+  writeFileSync(
+    join(dir, 'portolan.sh'),
+    source.replaceAll('8500', String(port)).replaceAll('/usr/local/lib/portolan', dir),
+  );
+  writeFileSync(join(dir, 'portolan.cjs'), '');
+  program = `node ${dir}/portolan.cjs health`;
   // Stands for Node: says how it was called.
   writeFileSync(join(dir, 'node'), '#!/bin/sh\necho "node $*"\n');
   chmodSync(join(dir, 'node'), 0o755);
@@ -44,7 +50,6 @@ function run(tools: Readonly<Record<string, string>>, args: readonly string[], e
 }
 
 const busybox = ['/bin/busybox', '/usr/bin/busybox'].find((path) => existsSync(path));
-const program = 'node /usr/local/lib/portolan/portolan.mjs health';
 
 test('an agent that answers is healthy without a start of Node', async () => {
   status = 301;
@@ -59,6 +64,12 @@ test('with -leader an agent is healthy when its cluster has one', async () => {
   if (busybox !== undefined) expect(await run({ nc: busybox }, ['health', '-leader'])).toBe('Leader: 10.0.0.1:8300');
   body = '""';
   expect(await run({ bash: '/bin/bash' }, ['health', '-leader'])).toBe(`${program} -leader`);
+});
+
+test('a program that was installed under the name of the first release is found', async ({ onTestFinished }) => {
+  rmSync(join(dir, 'portolan.cjs'));
+  onTestFinished(() => writeFileSync(join(dir, 'portolan.cjs'), ''));
+  expect(await run({}, ['version'])).toBe(`node ${dir}/portolan.mjs version`);
 });
 
 test('whatever is not a plain yes goes to the program, which names the reason', async () => {
