@@ -1,5 +1,5 @@
-// Two datacenters with ACLs and a mesh, real Consul 1.8.7 in either role and in none: what the primary has, the other one
-// gets, also after a cut on both sides of which life went on.
+// Three datacenters with ACLs and a mesh, real Consul 1.8.7 in either role and in none: what the primary has, the others
+// get, also after a cut on all sides of which life went on.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { decodeMsgpack, MsgpackStream } from '../../src/codec/index.ts';
 import { clusterNeeds } from '../chaos/support/cluster-kind.ts';
@@ -21,16 +21,16 @@ interface Token {
   readonly SecretID: string;
 }
 
-/** One datacenter that the other one copies. */
-interface Pair {
+/** One datacenter, and those that copy it. */
+interface Federation {
   readonly main: Member;
-  readonly branch: Member;
+  readonly branches: readonly Member[];
 }
 
-describe.runIf(needs)('a primary datacenter and one that copies it', () => {
+describe.runIf(needs)('a primary datacenter and two that copy it', () => {
   let network: Network;
   let cluster: Cluster;
-  let pairs: readonly Pair[];
+  let federations: readonly Federation[];
 
   const add = (datacenter: string, primary: string, kind: Kind, more: object): Member =>
     cluster.add({
@@ -46,29 +46,31 @@ describe.runIf(needs)('a primary datacenter and one that copies it', () => {
         ...more,
       },
     });
-  const pair = (name: string, kinds: { readonly main: Kind; readonly branch: Kind }): Pair => {
+  const federate = (name: string, primary: Kind, kinds: readonly Kind[]): Federation => {
     const acl = { enabled: true, default_policy: 'deny' };
-    const main = add(`${name}-main`, `${name}-main`, kinds.main, {
+    const main = add(`${name}-main`, `${name}-main`, primary, {
       acl: { ...acl, tokens: { master, default: master } },
     });
-    const branch = add(`${name}-branch`, `${name}-main`, kinds.branch, {
-      acl: { ...acl, enable_token_replication: true, tokens: { replication: master, default: master } },
-      retry_join_wan: [main.address],
-      retry_interval_wan: '1s',
-    });
-    return { main, branch };
+    const branches = kinds.map((kind, at) =>
+      add(`${name}-branch${at}`, `${name}-main`, kind, {
+        acl: { ...acl, enable_token_replication: true, tokens: { replication: master, default: master } },
+        retry_join_wan: [main.address],
+        retry_interval_wan: '1s',
+      }),
+    );
+    return { main, branches };
   };
 
   beforeAll(async () => {
     network = new Network();
     cluster = new Cluster({ network, consul: needs!.consul });
-    pairs = [
-      pair('a', { main: 'consul', branch: 'portolan' }),
-      pair('b', { main: 'portolan', branch: 'consul' }),
-      pair('c', { main: 'portolan', branch: 'portolan' }),
+    federations = [
+      federate('a', 'consul', ['portolan', 'portolan']),
+      federate('b', 'portolan', ['consul', 'portolan']),
+      federate('c', 'portolan', ['portolan', 'portolan']),
     ];
     await Promise.all(cluster.members.map((member) => cluster.startAll([member])));
-    await Promise.all(pairs.map(({ branch }) => copying(branch)));
+    await Promise.all(federations.flatMap(({ branches }) => branches.map(copying)));
   });
   afterAll(() => cluster?.close());
   beforeEach(({ onTestFailed }) => onTestFailed(() => cluster.keepLogs()));
@@ -78,7 +80,7 @@ describe.runIf(needs)('a primary datacenter and one that copies it', () => {
     const told = records.filter((record) => sharedRecords.test(record)).map(withoutIndexes);
     return told.filter((record) => !record.includes('"Local":true')).toSorted();
   };
-  const converged = async ({ main, branch }: Pair): Promise<void> => {
+  const converged = async (main: Member, branch: Member): Promise<void> => {
     let differences: readonly string[] = [];
     await waitUntil(
       () => `${branch.name} to have what ${main.name} has:\n${differences.join('\n')}\n${branch.logTail}`,
@@ -93,28 +95,26 @@ describe.runIf(needs)('a primary datacenter and one that copies it', () => {
       convergeLimitMs,
     );
   };
-  const inAll = async (scene: (pair: Pair) => Promise<void>): Promise<void> => {
-    await Promise.all(pairs.map(scene));
+  const inAll = async (scene: (main: Member, branch: Member) => Promise<unknown>): Promise<void> => {
+    await Promise.all(federations.flatMap(({ main, branches }) => branches.map((branch) => scene(main, branch))));
   };
 
-  /** Writes a policy, a token with it, a config entry and an intention. */
+  /** Writes a policy, a role and a token with it, a config entry and an intention. */
   const write = async (member: Member, name: string): Promise<Token> => {
     await member.put('/v1/acl/policy', { Name: name, Rules: `key_prefix "${name}" { policy = "write" }` });
+    await member.put('/v1/acl/role', { Name: name, Policies: [{ Name: name }] });
     await member.put('/v1/config', { Kind: 'service-defaults', Name: name, Protocol: 'http' });
     const body = { SourceName: '*', DestinationName: name, Action: 'deny', SourceType: 'consul' };
     expect(await member.request('POST', '/v1/connect/intentions', { body })).toMatchObject({ status: 200 });
     return await member.put<Token>('/v1/acl/token', { Policies: [{ Name: name }], Description: name });
   };
 
-  test('what is written in either of them is in both', async () => {
-    await inAll(async (pair) => {
-      await write(pair.main, 'there');
-      await write(pair.branch, 'here');
-      await converged(pair);
-    });
+  test('what is written in any of them is in all', async () => {
+    await Promise.all(cluster.members.map((member) => write(member, member.name)));
+    await inAll(converged);
   });
 
-  test('while they cannot reach each other both go on, and afterwards they are equal again', async () => {
+  test('while they cannot reach each other all go on, and afterwards they are equal again', async () => {
     const mayWrite = async (member: Member, { SecretID }: Token, key: string): Promise<boolean> => {
       const answer = await member.request('PUT', `/v1/kv/${key}`, {
         body: 'x',
@@ -122,26 +122,33 @@ describe.runIf(needs)('a primary datacenter and one that copies it', () => {
       });
       return answer.status === 200;
     };
-    const tokens = await Promise.all(pairs.map(({ main }) => write(main, 'before')));
+    const tokens = new Map<Member, Token>();
+    for (const { main } of federations) tokens.set(main, await write(main, 'before'));
     await inAll(converged);
-    const hosts = (members: readonly Member[]) => members.map(({ host }) => host);
-    network.partition(hosts(pairs.map(({ main }) => main)), hosts(pairs.map(({ branch }) => branch)));
-    await inAll(async ({ main, branch }) => {
-      const token = tokens[pairs.findIndex((pair) => pair.main === main)]!;
-      await write(main, 'meanwhile');
-      await main.request('DELETE', `/v1/acl/token/${token.AccessorID}`);
-      await main.request('DELETE', '/v1/config/service-defaults/before');
+    network.partition(...cluster.members.map(({ host }) => [host]));
+    await Promise.all(
+      federations.map(async ({ main }) => {
+        await write(main, 'meanwhile');
+        await main.request('DELETE', `/v1/acl/token/${tokens.get(main)!.AccessorID}`);
+        await main.request('DELETE', '/v1/config/service-defaults/before');
+      }),
+    );
+    const locals = new Map<Member, Token>();
+    await inAll(async (main, branch) => {
       // Known here is what was known before, and local tokens can be made.
-      expect(await mayWrite(branch, token, 'before/x')).toBe(true);
+      expect(await mayWrite(branch, tokens.get(main)!, 'before/x')).toBe(true);
       const local = await branch.put<Token>('/v1/acl/token', { Local: true, Policies: [{ Name: 'before' }] });
+      locals.set(branch, local);
       expect(await mayWrite(branch, local, 'before/x')).toBe(true);
       expect(await mayWrite(branch, local, 'other')).toBe(false);
+      await branch.put('/v1/catalog/register', { Node: 'till', Address: branch.address, Service: { Service: 'shop' } });
+      expect(await branch.dns('shop.service.consul', 'A')).toMatchObject([{ data: branch.address }]);
     });
     network.heal();
-    await inAll(async (pair) => {
-      await converged(pair);
-      const token = tokens[pairs.indexOf(pair)]!;
-      expect(await mayWrite(pair.branch, token, 'before/x')).toBe(false);
+    await inAll(async (main, branch) => {
+      await converged(main, branch);
+      expect(await mayWrite(branch, tokens.get(main)!, 'before/x')).toBe(false);
+      expect(await mayWrite(branch, locals.get(branch)!, 'before/x')).toBe(true);
     });
   });
 });

@@ -1,7 +1,7 @@
 // A datacenter that copies another one while calls between them are lost and late and leaders change on both sides: when
 // that is over all servers of both have the same.
 import { expect, test } from 'vitest';
-import { emptyPolicy, emptyToken } from '../../src/model/index.ts';
+import { emptyPolicy, emptyRole, emptyToken } from '../../src/model/index.ts';
 import type { Random } from '../../src/ports/index.ts';
 import { SeededRandom } from '../../src/sim/seeded-random.ts';
 import { VirtualClock } from '../../src/sim/virtual-clock.ts';
@@ -54,6 +54,9 @@ async function write(at: SimulatedDatacenter, primary: SimulatedDatacenter, rand
     // Under another name, which may just have been given up.
     () => caller.call('ACL.PolicySet', { ...common, Policy: { ...pick(policies), Name } }),
     () => caller.call('ACL.PolicyDelete', { ...common, PolicyID: pick(policies).ID }),
+    () => caller.call('ACL.RoleSet', { ...common, Role: { ...emptyRole, Name, Description: random.uuid() } }),
+    () => caller.call('ACL.RoleSet', { ...common, Role: { ...pick(acl.roles().result), Name } }),
+    () => caller.call('ACL.RoleDelete', { ...common, RoleID: pick(acl.roles().result).ID }),
     () => caller.call('ACL.TokenSet', { ...common, Create: true, ACLToken: { ...emptyToken, Description: Name } }),
     () => caller.call('ACL.TokenDelete', { ...common, TokenID: pick(tokens).AccessorID }),
     () =>
