@@ -53,7 +53,6 @@ const bundle = join(root, '.cache', 'bench', 'portolan.js');
 if (!existsSync(bundle)) throw new Error('start the bench with: npm run bench');
 const former = values.former === undefined ? undefined : resolve(values.former);
 const context: Context = { root, bundle, former, quick: values.quick, nodes: values.node };
-const color = process.stdout.isTTY && (process.env['NO_COLOR'] ?? '') === '';
 const loadAtStart = loadavg()[0]!;
 const sections: Section[] = [];
 for (const name of wanted) {
@@ -62,7 +61,7 @@ for (const name of wanted) {
   progress(name);
   const section = await measure(context);
   sections.push(section);
-  printSection(section, color);
+  printSection(section);
 }
 const results = join(root, 'test', 'bench', 'results');
 /** Of a complete comparison alone, README and docs show the table. */

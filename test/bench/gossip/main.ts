@@ -31,13 +31,12 @@ if (unknown !== undefined) {
 }
 const root = process.cwd();
 const results = join(root, 'test', 'bench', 'results');
-const color = process.stdout.isTTY && (process.env['NO_COLOR'] ?? '') === '';
 const missed: string[] = [];
 for (const name of wanted) {
   progress(name);
   const loadAtStart = loadavg()[0]!;
   const { section, charts } = await measurements[name]!(values.quick);
-  printSection(section, color);
+  printSection(section);
   missed.push(...section.rows.filter(({ kept }) => kept === false).map(({ cells }) => `${section.title}: ${cells[0]}`));
   if (values.quick) continue;
   // Each part is a report of its own, so that one can be measured again alone.

@@ -2,7 +2,8 @@
  * How long a secondary datacenter takes to copy all tokens and policies of the primary, and the longest pause of either
  * leader meanwhile: ours, then real Consul, in network namespaces. Every server has its log on disk.
  */
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
+import { loadavg } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
@@ -15,18 +16,22 @@ import { Cluster, type Kind, type Member } from '../../helpers/cluster.ts';
 import { silentLogger } from '../../helpers/logger.ts';
 import { Network } from '../../helpers/namespaces.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { consulOrReason } from '../support/subject.ts';
+import { describeMachine, printSection, progress, type Section, show, writeReport } from '../support/report.ts';
+import { consulOrReason, takingTurns } from '../support/subject.ts';
 
 const { values: options } = parseArgs({
   options: {
     tokens: { type: 'string', default: '100000' },
     policies: { type: 'string', default: '10000' },
+    rounds: { type: 'string', default: '5' },
     /** In this order. */
     peers: { type: 'string', default: 'portolan,consul' },
   },
 });
 const master = '5b7c6a4e-6a7b-4b0e-9f59-0d3b4f3f6d01';
 const limitMs = 280_000;
+/** What no leader may keep its followers and clients waiting longer than (ms). */
+const pauseMsMax = 50;
 const recordsPerCommand = 1000;
 /** After a restore the leader takes up its duties anew, and writes a snapshot. */
 const restoreMs = 10_000;
@@ -84,9 +89,16 @@ async function archive(policies: number, tokens: number): Promise<Buffer> {
   return Buffer.concat(pieces);
 }
 
+/** As pauses.mjs writes it. */
+interface Pause {
+  readonly clockMs: number;
+  readonly waitedMs: number;
+  readonly collectedMs: number;
+}
+
 interface Figures {
   readonly seconds: number;
-  readonly pauses: readonly string[];
+  readonly pauses: readonly Pause[];
 }
 
 async function measure(kind: Kind, consul: string, snapshot: Buffer): Promise<Figures> {
@@ -139,22 +151,53 @@ async function measure(kind: Kind, consul: string, snapshot: Buffer): Promise<Fi
       limitMs,
     );
     const seconds = (performance.now() - began) / 1000;
-    const pauses = [main, branch].map((member) => {
-      const file = pausesOf(member);
-      return existsSync(file) ? readFileSync(file, 'utf8') : '–';
-    });
+    const watched = kind === 'portolan' ? [main, branch] : [];
+    const pauses = watched.map((member) => JSON.parse(readFileSync(pausesOf(member), 'utf8')) as Pause);
+    for (const list of ['/v1/acl/policies', '/v1/acl/tokens']) {
+      const count = async (member: Member): Promise<number> =>
+        (await member.get<unknown[]>(list, { timeoutMs: limitMs })).length;
+      const [there, here] = [await count(main), await count(branch)];
+      if (here !== there) throw new Error(`${kind} has copied ${here} of ${there} records of ${list}`);
+    }
     return { seconds, pauses };
   } finally {
     await cluster.close();
   }
 }
 
-const peer = consulOrReason(process.cwd());
-const snapshot = await archive(Number(options.policies), Number(options.tokens));
-console.log(
-  `${options.policies} policies and ${options.tokens} tokens; longest turn of the primary's and of the other leader`,
-);
-for (const kind of options.peers.split(',') as Kind[]) {
-  const { seconds, pauses } = await measure(kind, typeof peer === 'string' ? '' : peer.command[0]!, snapshot);
-  console.log(`${kind}: ${seconds.toFixed(1)} s, ${pauses.join('; ')}`);
+/** The longest turn, and in brackets what of it was waited for a processor and what was collecting garbage. */
+function told(pause: Pause): string {
+  return `${pause.clockMs.toFixed(0)} (${pause.waitedMs.toFixed(0)}, ${pause.collectedMs.toFixed(0)})`;
 }
+
+const root = process.cwd();
+const loadAtStart = loadavg()[0]!;
+const peer = consulOrReason(root);
+progress('making tokens and policies');
+const snapshot = await archive(Number(options.policies), Number(options.tokens));
+const runs: (Figures & { readonly kind: Kind })[] = [];
+for (const kind of takingTurns(options.peers.split(',') as Kind[], Number(options.rounds))) {
+  const figures = await measure(kind, typeof peer === 'string' ? '' : peer.command[0]!, snapshot);
+  progress(`${kind}: ${[show(figures.seconds, 's'), ...figures.pauses.map(told)].join(', ')}`);
+  runs.push({ kind, ...figures });
+}
+const section: Section = {
+  title: `A new datacenter copies ${options.tokens} tokens and ${options.policies} policies`,
+  method:
+    'One server in each datacenter, log on disk, both on this machine; from when the new one leads until it has all. A row is a run. A pause is the longest turn of the event loop by the clock; in brackets what of it was waiting for a processor, and what was collecting garbage.',
+  columns: ['', 'takes, s', 'pause of the primary, ms', 'pause of the secondary, ms', 'limit'],
+  rows: runs.map(({ kind, seconds, pauses }) =>
+    kind === 'consul'
+      ? { cells: ['Consul', show(seconds), '', '', ''] }
+      : {
+          cells: ['Portolan', show(seconds), ...pauses.map(told), String(pauseMsMax)],
+          kept: pauses.every(({ clockMs }) => clockMs <= pauseMsMax),
+        },
+  ),
+  data: runs,
+};
+printSection(section);
+const machine = describeMachine(root, loadAtStart);
+const name = process.argv.length > 2 ? 'latest' : 'replication';
+writeReport(join(root, 'test/bench/results'), name, machine, [section], 'npm run bench:replication');
+process.exitCode = section.rows.some(({ kept }) => kept === false) ? 1 : 0;

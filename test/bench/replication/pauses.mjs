@@ -1,9 +1,9 @@
-// Loaded into a server: writes its longest turns of the event loop into the file PAUSES, as text. SIGUSR2 begins anew:
+// Loaded into a server: writes its longest turn of the event loop into the file PAUSES, as JSON. SIGUSR2 begins anew:
 // the start is no pause of a server that serves.
 // On a machine that others use, a turn may be long because its thread waits for a processor. So beside the time on the
-// clock stands what the thread worked and how long it waited, and the longest turn without such waiting.
+// clock stands what the thread worked and how long it waited.
 import { readFileSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+import { rename, writeFile } from 'node:fs/promises';
 import { PerformanceObserver } from 'node:perf_hooks';
 
 /** Between two looks (ms). */
@@ -20,23 +20,21 @@ function soFar() {
   return { workedMs: Number(worked) / nsPerMs, waitedMs: Number(waited) / nsPerMs };
 }
 
-/** The longest turn, and the longest without what was waited for a processor. */
 let longest;
-let longestOwn;
 let collections = [];
 /** One write after the other, and none that holds up what is measured: the disk is busy. */
 let written = Promise.resolve();
 
 function begin() {
-  longest = longestOwn = { clockMs: 0, ownMs: 0, workedMs: 0, waitedMs: 0, collectedMs: 0 };
+  longest = { clockMs: 0, workedMs: 0, waitedMs: 0, collectedMs: 0 };
 }
 
 function write() {
-  const { clockMs, workedMs, waitedMs, collectedMs } = longest;
-  const parts = `${workedMs.toFixed(0)} working, ${waitedMs.toFixed(0)} waiting for a processor`;
-  const text = `${clockMs.toFixed(0)} ms (${parts}; ${collectedMs.toFixed(0)} of all collecting garbage)`;
-  const all = `${text}, ${longestOwn.ownMs.toFixed(0)} ms without such waiting`;
-  written = written.then(() => writeFile(process.env.PAUSES, all));
+  const file = process.env.PAUSES;
+  written = written.then(async () => {
+    await writeFile(`${file}.new`, JSON.stringify(longest));
+    await rename(`${file}.new`, file);
+  });
 }
 
 new PerformanceObserver((list) => {
@@ -57,12 +55,8 @@ setInterval(() => {
   const { workedMs, waitedMs } = soFar();
   const clockMs = Math.max(0, to - from - everyMs);
   const turn = { clockMs, workedMs: workedMs - before.workedMs, waitedMs: waitedMs - before.waitedMs, collectedMs: 0 };
-  turn.ownMs = Math.max(0, clockMs - turn.waitedMs);
-  const isLongest = clockMs > longest.clockMs;
-  const isLongestOwn = turn.ownMs > longestOwn.ownMs;
-  if (isLongest) longest = turn;
-  if (isLongestOwn) longestOwn = turn;
-  if (isLongest || isLongestOwn) {
+  if (clockMs > longest.clockMs) {
+    longest = turn;
     setTimeout(() => {
       turn.collectedMs = collections
         .filter(({ startTime, duration }) => startTime + duration > from && startTime < to)

@@ -1,4 +1,5 @@
-// `npm run bench:replication [-- --tokens N --policies N --peers portolan,consul]`: builds the agent and the bench, and starts it.
+// `npm run bench:replication [-- --tokens N --policies N --rounds N --peers portolan,consul]`: builds the agent and the bench, and starts it.
+// Without flags it writes results/replication.md.
 // On a machine that others use, `echo -12 > /proc/self/autogroup` (root) lets the shell's programs go first.
 import { join } from 'node:path';
 import { bundle, copyOfAgent, launch } from '../support/launch.mjs';

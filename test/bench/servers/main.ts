@@ -245,7 +245,7 @@ for (const servers of options.servers === undefined ? [1, 3] : [Number(options.s
   }
 }
 const result = section();
-printSection(result, process.stdout.isTTY && (process.env['NO_COLOR'] ?? '') === '');
+printSection(result);
 const results = join(root, 'test', 'bench', 'results');
 writeReport(results, options.record, describeMachine(root, loadAtStart), [result], 'npm run bench:servers');
 process.exitCode = result.rows.some(({ kept }) => kept === false) ? 1 : 0;

@@ -67,7 +67,8 @@ export function show(value: number, unit = ''): string {
   return unit === '' ? text : `${text} ${unit}`;
 }
 
-export function printSection(section: Section, color: boolean): void {
+export function printSection(section: Section): void {
+  const color = process.stdout.isTTY && (process.env['NO_COLOR'] ?? '') === '';
   const paint = (code: number, text: string): string => (color ? `\u001b[${code}m${text}\u001b[0m` : text);
   const widths = widthsOf(section);
   const line = (cells: readonly string[]): string =>
