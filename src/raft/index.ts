@@ -29,6 +29,7 @@ export { SegmentedLog, type SegmentedLogOptions } from './segmented-log.ts';
 export { NetworkTransport, type NetworkTransportOptions } from './network-transport.ts';
 export { DirectorySnapshotStore, parseSnapshotMeta, snapshotMeta } from './snapshot-store.ts';
 export { FileStableStore } from './stable-store.ts';
+export { stateInTurns } from './state-in-turns.ts';
 export type { StateMachine } from './state-machine.ts';
 export {
   type HardState,

@@ -11,6 +11,7 @@ import { RaftError, refusalError } from './errors.ts';
 import type { Futures } from './futures.ts';
 import type { InstallSnapshotRequest } from './messages.ts';
 import type { RaftOptions } from './options.ts';
+import { stateInTurns } from './state-in-turns.ts';
 import type { StateMachine } from './state-machine.ts';
 import type { SnapshotMeta, SnapshotPoint, SnapshotSink, SnapshotStore } from './stores.ts';
 import { randomTimeout } from './timeout.ts';
@@ -124,7 +125,7 @@ export class Snapshotter {
     }
     this.#isInstalling = true;
     try {
-      const { snapshots, stateMachine, logger, applier, futures } = this.#options;
+      const { snapshots, stateMachine, logger, applier, futures, clock } = this.#options;
       const configuration =
         request.Configuration === null
           ? decodePeers(request.Peers ?? new Uint8Array([0x90]))
@@ -134,7 +135,7 @@ export class Snapshotter {
       const sink = await snapshots.create({ ...position, configuration, configurationIndex });
       let meta: SnapshotMeta;
       try {
-        for await (const piece of body?.pieces ?? []) await sink.write(piece);
+        for await (const piece of stateInTurns(body?.pieces ?? [], clock)) await sink.write(piece);
         if (sink.size !== request.Size) throw new Error('short read');
         meta = await sink.commit();
       } catch (error) {
@@ -143,7 +144,7 @@ export class Snapshotter {
       }
       await applier.exclusively(async () => {
         if (position.index <= applier.appliedIndex) return;
-        await stateMachine.restore(snapshots.read(meta));
+        await stateMachine.restore(stateInTurns(snapshots.read(meta), clock));
         applier.restored(position.index);
         // Their entries are somewhere in the snapshot, or were never committed: nobody can tell.
         futures.abort(refusalError('leadership lost'), (at) => at <= position.index);

@@ -5,8 +5,8 @@
 import { pipeline, Readable } from 'node:stream';
 import { createGunzip, createGzip } from 'node:zlib';
 import { CallError, type QueryMeta } from '../model/index.ts';
-import { type Clock, type Logger, sleep } from '../ports/index.ts';
-import { type ArchiveContent, readArchive, writeArchive } from '../raft/index.ts';
+import type { Clock, Logger } from '../ports/index.ts';
+import { type ArchiveContent, readArchive, stateInTurns, writeArchive } from '../raft/index.ts';
 import { requestSnapshot, type RpcServerAddress, type SnapshotHandler, snapshotOps } from '../rpc/index.ts';
 import type { AclResolver } from './acl/index.ts';
 import { permissionDenied } from './acl/resolver.ts';
@@ -19,8 +19,6 @@ import { asCallError, type Forwarding } from './forwarding.ts';
  * at a time. The state that it becomes is several times as large: more has no place in a heap of the usual size.
  */
 const archiveBytesMax = 1024 ** 3;
-/** So much of a state is read in one turn of the event loop, bytes: some milliseconds. */
-const turnBytes = 64 * 1024;
 
 export interface SnapshotTarget {
   readonly datacenter: string;
@@ -103,7 +101,7 @@ export class ServerSnapshots implements Snapshots {
         }
       });
       this.#logger.info('restoring a snapshot', { index: meta.Index, bytes: meta.Size });
-      await this.#log.restore({ meta, pieces: () => inTurns(state, this.#clock) });
+      await this.#log.restore({ meta, pieces: () => stateInTurns(state, this.#clock) });
     } finally {
       this.#unpackedBytes -= bytes;
     }
@@ -187,15 +185,5 @@ async function unpacked(archive: AsyncIterable<Uint8Array>, count: (bytes: numbe
       throw new CallError(text, { cause: error });
     }
     throw new CallError(`failed to read snapshot file: ${message}`, { cause: error });
-  }
-}
-
-/** With a turn of the event loop between pieces: a leader that is silent meanwhile is not one for long. */
-async function* inTurns(pieces: Iterable<Uint8Array>, clock: Clock): AsyncGenerator<Uint8Array> {
-  for (const piece of pieces) {
-    for (let at = 0; at < piece.length; at += turnBytes) {
-      yield piece.subarray(at, at + turnBytes);
-      await sleep(clock, 0);
-    }
   }
 }

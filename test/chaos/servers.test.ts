@@ -311,6 +311,9 @@ describe.skipIf(needs === undefined).each(journeys)('from $from servers to $to s
       await other.servers[1]!.put('/v1/kv/snapshot/there', 'from there');
       await restore(other.servers[0]!, current);
       for (const server of current) expect(await server.get('/v1/kv/snapshot/there?consistent')).toHaveLength(1);
+    } catch (error) {
+      other.keepLogs();
+      throw error;
     } finally {
       await other.close();
     }

@@ -289,6 +289,27 @@ describe('three servers', () => {
     );
   });
 
+  test('give way while they install a restored state, so that the leader hears from them', async () => {
+    const cluster = await founded('a', 'b', 'c');
+    await cluster.write('first');
+    const follower = cluster.machines.get([...cluster.nodes].find(([, node]) => !node.isLeader)![0])!;
+    const bytesOfTurns = [0];
+    follower.restore = async (pieces) => {
+      for await (const piece of pieces) {
+        bytesOfTurns.push(bytesOfTurns.pop()! + piece.length);
+        cluster.clock.after(0, () => bytesOfTurns.push(0));
+      }
+    };
+    const state = Buffer.from(JSON.stringify(['x'.repeat(300_000)]));
+    const pieces = async function* (): AsyncGenerator<Uint8Array> {
+      yield state;
+    };
+    await cluster.settle((await cluster.leader()).restore({ index: 500, pieces }));
+    await cluster.clock.advance(1000);
+    expect(bytesOfTurns.reduce((sum, bytes) => sum + bytes)).toBe(state.length);
+    expect(Math.max(...bytesOfTurns)).toBeLessThanOrEqual(16 * 1024);
+  });
+
   test('send a snapshot to whoever is too far behind', async () => {
     const cluster = new Cluster();
     for (const id of ['a', 'b', 'c']) await cluster.start(id, 5);
