@@ -109,7 +109,7 @@ describe.skipIf(skip)('an agent in a bridged container', () => {
     });
     try {
       await server.start();
-      const join = ['-registrator', '-data-dir=/tmp/data', `-retry-join=${outside}:11520`];
+      const join = ['-registrator', '-data-dir=/tmp/data', `-retry-join=${outside}:${server.gossipPort}`];
       await startAgent('joined', 8510, ...join);
       const { Address } = await webOf('joined', 8510);
       const warning = await waitUntil('the warning', async () =>

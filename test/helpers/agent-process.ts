@@ -36,7 +36,7 @@ export class AgentProcess {
   readonly #directory = mkdtempSync(join(tmpdir(), 'portolan-agent-'));
   #child: ChildProcess | undefined;
   #log = '';
-  /** Of gossip and of servers' calls: the same at each start. Nobody names them. */
+  /** Of gossip and of servers' calls: the same at each start. */
   #innerPorts: readonly number[] | undefined;
 
   constructor(options: AgentProcessOptions) {
@@ -63,6 +63,11 @@ export class AgentProcess {
   /** Everything it wrote so far, over all starts. */
   get log(): string {
     return this.#log;
+  }
+
+  /** Where others join it, once it has been started. */
+  get gossipPort(): number {
+    return this.#innerPorts![0]!;
   }
 
   /** Starts it and waits until it has elected itself. */
