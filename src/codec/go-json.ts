@@ -433,19 +433,39 @@ function write(value: unknown, depth: number, pretty: boolean): string {
       result += (i === 0 ? inner : `,${inner}`) + write(value[i], depth + 1, pretty);
     return `${result}${indent}]`;
   }
-  const colon = pretty ? ': ' : ':';
+  const space = pretty ? ' ' : '';
+  const comma = `,${inner}`;
   let fields = '';
-  const add = (name: string, field: unknown): void => {
-    if (field === undefined) return;
-    if (fields !== '') fields += ',';
-    fields += inner + encodeGoJsonString(name) + colon + write(field, depth + 1, pretty);
+  const add = (label: string, field: unknown): void => {
+    fields += (fields === '' ? inner : comma) + label + space + write(field, depth + 1, pretty);
   };
   if (value instanceof Map) {
-    for (const [name, field] of [...(value as Map<string, unknown>)].sort(byKey)) add(name, field);
+    for (const [name, field] of [...(value as Map<string, unknown>)].sort(byKey)) {
+      if (field !== undefined) add(`${encodeGoJsonString(name)}:`, field);
+    }
   } else {
-    for (const name of Object.keys(value)) add(name, (value as Record<string, unknown>)[name]);
+    // V8 reads fields in this kind of loop by their places, without looking their names up.
+    for (const name in value) {
+      const field = (value as Record<string, unknown>)[name];
+      if (field !== undefined) add(labelOf(name), field);
+    }
   }
   return fields === '' ? '{}' : `{${fields}${indent}}`;
+}
+
+/** More names, and longer ones, than all records have: what users write can be an object, too. */
+const labelsMax = 4096;
+const labelCharactersMax = 64;
+const labels = new Map<string, string>();
+
+/** `"Name":`. The same few are most of what is written. */
+function labelOf(name: string): string {
+  let label = labels.get(name);
+  if (label !== undefined) return label;
+  label = `${encodeGoJsonString(name)}:`;
+  if (labels.size >= labelsMax) labels.clear();
+  if (name.length <= labelCharactersMax) labels.set(name, label);
+  return label;
 }
 
 function byKey([a]: readonly [string, unknown], [b]: readonly [string, unknown]): number {

@@ -6,8 +6,8 @@ import { type Clock, inTurns } from '../../ports/index.ts';
 import { Body, type WithLayout } from '../answer.ts';
 import { ClientGone } from '../request.ts';
 
-/** Letters that are written as bytes at a time: it takes a fraction of a millisecond. */
-const sliceLettersMin = 256 * 1024;
+/** Letters that are written as bytes at a time. Until then they are a chain of small texts, which collections copy. */
+const sliceLettersMin = 64 * 1024;
 
 /** What is known of a body that is to be made: a request has it. */
 export interface BodyPlan extends WithLayout {
