@@ -268,7 +268,7 @@ export const kvView: View<DirEntry> = (entry) => ({
 
 /**
  * Bodies made of values that never change, kept for as long as those live; so they need no bound. Of records the text of
- * each is kept too: a list of which one has changed costs that one and the joining.
+ * each is kept too: a list of which one has changed costs that one and the joining (but see {@link keptOfListMax}).
  */
 abstract class BodyEncoder<T extends object> {
   readonly #compact = new WeakMap<T, Body | Promise<Body>>();
@@ -313,6 +313,12 @@ interface TextsOptions<T> {
   readonly areKept?: boolean;
 }
 
+/**
+ * Of so many records of a list texts are kept. V8 goes through all that is kept weakly while nothing else runs: with the
+ * texts of 100,000 services each full collection held the event loop for 40 to 120 ms, and for 15 without them.
+ */
+const keptOfListMax = 10_000;
+
 /** Texts of one kind of record. Compact ones are made once, unless that is not worth it. */
 class Texts<T extends object> {
   readonly #view: (record: T) => unknown;
@@ -331,7 +337,8 @@ class Texts<T extends object> {
     this.numberOf = numberOf;
   }
 
-  *pieces(before: string, record: T, number: number, layout: WithLayout, depth: number): Pieces {
+  /** @param number null for a record whose text is not to be kept. */
+  *pieces(before: string, record: T, number: number | null, layout: WithLayout, depth: number): Pieces {
     const fields = this.#longView(record);
     if (fields !== null) {
       yield before;
@@ -339,9 +346,9 @@ class Texts<T extends object> {
     } else yield this.#piece(before, record, number, layout, depth);
   }
 
-  #piece(before: string, record: T, number: number, { pretty }: WithLayout, depth: number): string {
+  #piece(before: string, record: T, number: number | null, { pretty }: WithLayout, depth: number): string {
     if (pretty) return before + prettyAt(depth, this.#view(record));
-    if (!this.#areKept) return before + encodeGoJson(this.#view(record));
+    if (!this.#areKept || number === null) return before + encodeGoJson(this.#view(record));
     let text = this.#compact.get(record, number);
     if (text === undefined) {
       text = inOnePiece(encodeGoJson(this.#view(record)));
@@ -372,8 +379,9 @@ function gaps({ pretty }: WithLayout, depth: number): { readonly inner: string; 
 function* listPieces<T extends object>(list: Iterable<T>, texts: Texts<T>, layout: WithLayout, depth: number): Pieces {
   const { inner, outer } = gaps(layout, depth);
   let before = `[${inner}`;
+  let count = 0;
   for (const record of list) {
-    yield* texts.pieces(before, record, texts.numberOf(record), layout, depth + 1);
+    yield* texts.pieces(before, record, count++ < keptOfListMax ? texts.numberOf(record) : null, layout, depth + 1);
     before = `,${inner}`;
   }
   yield before.startsWith('[') ? '[]' : `${outer}]`;
@@ -389,10 +397,11 @@ function* mapPieces<T extends object>(
   const { inner, outer } = gaps(layout, depth);
   const colon = layout.pretty ? ': ' : ':';
   let before = `{${inner}`;
+  let count = 0;
   for (const [name, record] of records) {
     if (keep(record)) {
       const text = before + encodeGoJsonString(name) + colon;
-      yield* texts.pieces(text, record, numberOfName(name), layout, depth + 1);
+      yield* texts.pieces(text, record, count++ < keptOfListMax ? numberOfName(name) : null, layout, depth + 1);
       before = `,${inner}`;
     } else yield '';
   }

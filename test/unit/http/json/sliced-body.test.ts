@@ -4,7 +4,7 @@ import { gunzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { encodeGoJson } from '../../../../src/codec/index.ts';
 import { Body } from '../../../../src/http/answer.ts';
-import { agentSelfBody, MapEncoder } from '../../../../src/http/json/record-view.ts';
+import { agentSelfBody, ListEncoder, MapEncoder } from '../../../../src/http/json/record-view.ts';
 import { joinPieces } from '../../../../src/http/json/sliced-body.ts';
 import { ClientGone } from '../../../../src/http/request.ts';
 import { OrderedMap } from '../../../../src/state/index.ts';
@@ -75,6 +75,27 @@ test('a long list is of one moment, and made once for all who ask meanwhile', as
   expect(Buffer.from((await first).bytes).toString()).toBe(expected);
   expect(encoded).toBe(2_000);
   expect(encoder.body(before, plan)).toBeInstanceOf(Body);
+});
+
+test('of a very long list the texts of the first 10,000 records are kept, and no more', async () => {
+  const plan = { pretty: false, clock: new BusyClock() };
+  const records = Array.from({ length: 10_500 }, (_, at) => ({ at }));
+  const named = records.map((record) => [`s${record.at}`, record] as const);
+  let encoded = 0;
+  const view = (record: object): object => {
+    encoded++;
+    return record;
+  };
+  const [list, map] = [new ListEncoder(view), new MapEncoder(view)];
+  for (const expected of [10_500, 500]) {
+    encoded = 0;
+    const bodies = [await list.body([...records], plan), await map.body([...named], plan)];
+    expect(bodies.map(({ bytes }) => Buffer.from(bytes).toString())).toEqual([
+      JSON.stringify(records),
+      JSON.stringify(Object.fromEntries(named)),
+    ]);
+    expect(encoded).toBe(2 * expected);
+  }
 });
 
 test('a body for one client is given up when that one has gone', async () => {
