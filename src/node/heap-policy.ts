@@ -27,6 +27,11 @@ export const thriftyBytesMax = 64 * 1024 * 1024;
 const youngShareMax = 1 / 8;
 /** What it may have in any case (bytes): with 4 MB a write costs up to a fifth more. */
 const youngBytesLeast = 16 * 1024 * 1024;
+/**
+ * And at most (bytes), as on Node.js 20. When a long list is made all of it outlives, and is copied in one pause: some 15 ms
+ * at this size, up to 60 at the size that Node.js 24 allows.
+ */
+const youngBytesMax = 32 * 1024 * 1024;
 
 export type HeapMode = 'small' | 'fast';
 
@@ -63,7 +68,7 @@ export class HeapPolicy {
 
 /** Whether the young generation may become twice as large as it is. */
 export function mayYoungGrow(youngBytes: number, heldBytes: number): boolean {
-  return youngBytes * 2 <= Math.max(youngBytesLeast, heldBytes * youngShareMax);
+  return youngBytes * 2 <= Math.min(Math.max(youngBytesLeast, heldBytes * youngShareMax), youngBytesMax);
 }
 
 /**

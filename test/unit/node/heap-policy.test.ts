@@ -58,10 +58,10 @@ test('the young generation grows with what the heap holds', () => {
   const mb = 1024 * 1024;
   const growsTo = (heldMb: number): number => {
     let youngMb = 1;
-    while (youngMb < 32 && mayYoungGrow(youngMb * mb, heldMb * mb)) youngMb *= 2;
+    while (youngMb < 128 && mayYoungGrow(youngMb * mb, heldMb * mb)) youngMb *= 2;
     return youngMb;
   };
-  expect([1, 20, 100, 300].map(growsTo)).toEqual([16, 16, 16, 32]);
+  expect([1, 20, 100, 300, 2_000].map(growsTo)).toEqual([16, 16, 16, 32, 32]);
 });
 
 test('V8 leaves the young generation as it is when it is told so while it runs', () => {
