@@ -247,15 +247,15 @@ async function measureAgent(context: Context, folder: string, records: number, f
   }
 }
 
-/** One service with an instance on each of as many nodes, and as many keys; asked of a leader, a follower and a client. */
+/** One service with an instance on each of as many nodes, and as many keys; asked of a leader and a follower. */
 async function measureCatalog(context: Context, folder: string, records: number, findings: Finding[]): Promise<void> {
   progress(`a catalog with ${records} instances`);
-  const servers = 2;
   const join_ = `-retry-join=127.0.0.1:${port + 3}`;
-  const leader = new Watched(context, 'leader', folder, { port, servers, args: [`-hcl=${acl}`] });
+  const leader = new Watched(context, 'leader', folder, { port, servers: 1, args: [`-hcl=${acl}`] });
   const follower = new Watched(context, 'follower', folder, {
     port: port + portsEach,
-    servers,
+    // It elects nobody, so the other one leads.
+    servers: 0,
     node: 'bench-2',
     args: [`-hcl=${acl}`, join_],
   });
