@@ -23,7 +23,7 @@ const { values: options } = parseArgs({
   options: {
     tokens: { type: 'string', default: '100000' },
     policies: { type: 'string', default: '10000' },
-    rounds: { type: 'string', default: '5' },
+    rounds: { type: 'string', default: '3' },
     /** In this order. */
     peers: { type: 'string', default: 'portolan,consul' },
   },
