@@ -92,7 +92,9 @@ describe.skipIf(needs === undefined).each(wantedKinds())('histories of three %s 
 
   beforeAll(async () => {
     const network = new Network();
-    const cluster = new Cluster({ network, consul: needs!.consul, serverConfig: { bootstrap_expect: 3 } });
+    // With DEBUG each request has its line in the log, and no read would be given a remembered answer.
+    const serverConfig = { bootstrap_expect: 3, log_level: 'INFO' };
+    const cluster = new Cluster({ network, consul: needs!.consul, serverConfig });
     const disks = new Map<Member, Disk>();
     for (const name of ['s1', 's2', 's3']) {
       const server = cluster.add({ name, kind, server: true, restartMs });
