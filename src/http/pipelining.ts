@@ -18,6 +18,8 @@ export class Pipelining {
   readonly #serve: Serve;
   /** The response begun last on each connection. */
   readonly #last = new WeakMap<Duplex, ServerResponse>();
+  /** The latest one that its client had not taken when the next was begun. */
+  readonly #unsent = new WeakMap<Duplex, ServerResponse>();
   readonly #waiting = new WeakMap<Duplex, Waiting>();
 
   constructor(serve: Serve) {
@@ -47,10 +49,9 @@ export class Pipelining {
    * last of these answers closes the connection.
    */
   whenAnswered(socket: Duplex, callback: () => void): void {
-    const before = [...(this.#waiting.get(socket)?.map(([, response]) => response) ?? [])];
-    const first = this.#last.get(socket);
-    if (first !== undefined) before.unshift(first);
-    const last = before.findLast(({ req }) => req.complete);
+    const waiting = this.#waiting.get(socket)?.map(([, response]) => response) ?? [];
+    const before = [this.#unsent.get(socket), this.#last.get(socket), ...waiting];
+    const last = before.findLast((response) => response?.req.complete === true);
     const goOn = (): void => {
       if (last === undefined || last.shouldKeepAlive) callback();
     };
@@ -79,6 +80,8 @@ export class Pipelining {
   }
 
   #start(socket: Socket, incoming: IncomingMessage, response: ServerResponse): void {
+    const before = this.#last.get(socket);
+    if (before?.destroyed === false) this.#unsent.set(socket, before);
     this.#last.set(socket, response);
     this.#serve(incoming, response);
   }

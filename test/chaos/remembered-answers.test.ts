@@ -272,6 +272,9 @@ test(
 
 // Each holds a client that reads slowly and closes its half behind a request that waits for news, or is cut off: once its
 // connection was left open, or an answer left out.
-test.each([300_124_000, 100_576_400, 802_760_800])('a slow client that leaves early: %d', async (seed) => {
-  expect(await play(seed, atOnce)).toBeGreaterThan(0);
-});
+test.each([300_124_000, 100_576_400, 802_760_800, 1_007_501_200])(
+  'a slow client that leaves early: %d',
+  async (seed) => {
+    expect(await play(seed, atOnce)).toBeGreaterThan(0);
+  },
+);
