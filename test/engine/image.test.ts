@@ -77,7 +77,7 @@ describe.skipIf(skip)('the image', () => {
     await healthy('hardened');
     const processes = await inside('hardened', 'ps', '-o', 'pid,args');
     expect(processes).toMatch(/^ +1 tini -- portolan-entrypoint agent -dev -client 0\.0\.0\.0$/m);
-    const pid = /^ *(\d+) (?:\S+ )?node .*portolan\.mjs agent /m.exec(processes)?.[1];
+    const pid = /^ *(\d+) (?:\S+ )?node .*portolan\.cjs agent /m.exec(processes)?.[1];
     for (const each of ['1', pid]) {
       const status = await inside('hardened', 'cat', `/proc/${each}/status`);
       expect(status).toMatch(/^Uid:\t8500\t8500\t8500\t8500$/m);
