@@ -54,7 +54,12 @@ export function checkHistory<State, Input, Output>(
   // Sooner answered comes sooner: mostly right, so the search seldom turns back.
   const operations = history.toSorted((a, b) => a.endMs - b.endMs || a.startMs - b.startMs);
   const total = operations.filter(({ output }) => output !== undefined).length;
-  const visited = new Set<string>();
+  const visited = new Map<string, bigint[]>();
+  let visits = 0;
+  const unanswered = operations.reduce(
+    (bits, { output }, at) => (output === undefined ? bits | (1n << BigInt(at)) : bits),
+    0n,
+  );
   const stack: Configuration<State>[] = [{ done: 0n, state: model.initial, answered: 0 }];
   let longest = 0;
   for (let here = stack.pop(); here !== undefined; here = stack.pop()) {
@@ -72,12 +77,16 @@ export function checkHistory<State, Input, Output>(
       const state = model.step(here.state, input, output);
       if (state === undefined) return;
       const done = here.done | bit;
-      const key = `${done.toString(36)} ${model.keyOf(state)}`;
-      if (visited.has(key)) return;
-      visited.add(key);
+      const key = `${(done & ~unanswered).toString(36)} ${model.keyOf(state)}`;
+      const before = visited.get(key) ?? [];
+      // Whoever got here with a part of these unanswered operations can do all that is left, and more.
+      if (before.some((other) => (other & done) === other)) return;
+      before.push(done);
+      visited.set(key, before);
+      visits++;
       next.push({ done, state, answered: here.answered + (output === undefined ? 0 : 1) });
     });
-    if (visited.size > limit) return { kind: 'undecided' };
+    if (visits > limit) return { kind: 'undecided' };
     stack.push(...next.reverse());
   }
   return { kind: 'violation', longest, total };

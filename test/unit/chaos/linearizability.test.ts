@@ -128,6 +128,12 @@ describe('the checker of histories', () => {
     expect(checkHistory(kvModel, history)).toMatchObject({ kind: 'violation' });
   });
 
+  test('decides although many were told nothing', () => {
+    const lost = Array.from({ length: 30 }, () => op(2, Number.POSITIVE_INFINITY, get, undefined));
+    const impossible = [op(0, 1, set('a'), done), ...lost, op(3, 4, get, none)];
+    expect(checkHistory(kvModel, impossible, 1_000)).toMatchObject({ kind: 'violation' });
+  });
+
   test('gives up at its limit', () => {
     const history = Array.from({ length: 20 }, (_, at) => op(0, 100, set(`v${at}`), done));
     const impossible = [...history, op(101, 102, get, none)];
