@@ -79,7 +79,8 @@ describe.runIf(needs)('the ACL endpoints of a secondary datacenter', () => {
         }),
       ),
     );
-    await Promise.all(cluster.members.map((member) => cluster.startAll([member])));
+    await cluster.startAll([main]);
+    await Promise.all(branches.map((branch) => cluster.startAll([branch])));
     await Promise.all(branches.map(ready));
   });
   afterAll(() => cluster?.close());
@@ -107,6 +108,8 @@ async function ready(branch: Member): Promise<void> {
         ReplicatedIndex: number;
         ReplicatedTokenIndex: number;
       }>('/v1/acl/replication');
+      // A real server may tell of an index while it has no policy yet.
+      if ((await branch.request('GET', '/v1/acl/policy/name/global-management')).status !== 200) return false;
       return status.ReplicatedIndex > 0 && (status.ReplicationType === 'policies' || status.ReplicatedTokenIndex > 0);
     },
   );
