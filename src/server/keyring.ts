@@ -4,7 +4,7 @@
  */
 import { decodeGoBase64 } from '../codec/index.ts';
 import { CallError, type KeyringRequest, type KeyringResponse } from '../model/index.ts';
-import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from './endpoint.ts';
+import { type Endpoint, type Handlers, queryMeta } from './endpoint.ts';
 
 /** Asks the pools of this server: WAN first, then LAN; only LAN when the request is forwarded or local. */
 export type KeyringOperation = (request: KeyringRequest) => Promise<readonly KeyringResponse[]>;
@@ -23,7 +23,7 @@ export function keyringHandlers(
 ): Handlers<'Internal.KeyringOperation'> {
   return {
     'Internal.KeyringOperation': async (request) => {
-      requireDatacenter(endpoint, request);
+      // No datacenter is required: Consul names none when it passes the question on.
       const { Operation, Forwarded, LocalOnly } = request;
       if (LocalOnly && Operation !== 'list') {
         throw new CallError('argument error: LocalOnly can only be used for List operations');

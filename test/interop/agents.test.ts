@@ -897,7 +897,8 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
         expect(await pool.run('ours', ours1!, 'keyring', `-install=${newKey}`)).toMatchObject({ code: 0 });
         expect(await pool.run('ours', real2!, 'keyring', `-use=${newKey}`)).toMatchObject({ code: 0 });
         for (const member of all) {
-          const { stdout } = await pool.run('real', member, 'keyring', '-list');
+          const { stdout, stderr } = await pool.run('real', member, 'keyring', '-list');
+          expect(stderr, member.name).toBe('');
           const pools = stdout.split('\n\n').map((part) => part.trim().split('\n').toSorted().join('\n'));
           const keys = (count: string): string => `  ${oldKey} [${count}]\n  ${newKey} [${count}]\n`;
           expect(pools.slice(1).toSorted()).toEqual([

@@ -30,6 +30,10 @@ describe('while nothing is encrypted', () => {
     expect((await operate(more)).map(({ WAN }) => WAN)).toEqual([false]);
   });
 
+  test('Consul names no datacenter when it passes the question on', async () => {
+    expect(await operate({ Forwarded: true, Datacenter: '' })).toMatchObject([{ WAN: false, Datacenter: 'dc1' }]);
+  });
+
   test('a key that is none is refused', async () => {
     const [wan] = await operate({ Operation: 'install', Key: 'not base64' });
     expect(wan).toMatchObject({ Messages: null, Error: 'illegal base64 data at input byte 3' });
