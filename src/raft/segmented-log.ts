@@ -24,6 +24,12 @@ const cacheBytesDefault = 4 * 1024 * 1024;
 /** One write to the disk takes at most this much, so that the first in the queue does not wait for the last. */
 const batchBytesMax = 4 * 1024 * 1024;
 
+/**
+ * A write that makes the file longer waits for the file system's journal too, and takes nearly twice as long. So it
+ * brings this many zeros along, which the next thousand short entries overwrite.
+ */
+const roomBytes = 256 * 1024;
+
 interface Segment {
   readonly path: string;
   readonly firstIndex: number;
@@ -31,6 +37,8 @@ interface Segment {
   readonly offsets: number[];
   /** Behind the last record. */
   end: number;
+  /** Zeros behind it. A full segment has none, nor has one that was closed in order. */
+  room: number;
 }
 
 interface Append {
@@ -252,7 +260,9 @@ export class SegmentedLog implements LogStore {
     if (this.#segments.at(-1)!.end >= this.#segmentBytes) await this.#startSegment();
     const segment = this.#segments.at(-1)!;
     const size = batch.reduce((sum, { entries }) => sum + entries.reduce((n, entry) => n + recordSize(entry), 0), 0);
-    const bytes = Buffer.allocUnsafe(size);
+    const fits = size <= segment.room;
+    const room = fits ? segment.room - size : this.#roomAfter(segment.end, size);
+    const bytes = fits ? Buffer.allocUnsafe(size) : Buffer.alloc(size + room);
     const offsets: number[] = [];
     let at = 0;
     let lastIndex = this.#durableIndex;
@@ -266,8 +276,16 @@ export class SegmentedLog implements LogStore {
     await this.#file.write(bytes, segment.end);
     for (const offset of offsets) segment.offsets.push(offset);
     segment.end += size;
+    segment.room = room;
     this.#durableIndex = lastIndex;
     this.#trimCache();
+  }
+
+  /** How many zeros are to follow a write that makes the file longer. */
+  #roomAfter(position: number, bytes: number): number {
+    // Long writes would use it up at once, and everything would be written twice.
+    if (bytes > roomBytes / 4) return 0;
+    return Math.max(0, Math.min(roomBytes, this.#segmentBytes - position - bytes));
   }
 
   async #startSegment(): Promise<void> {
@@ -293,6 +311,7 @@ export class SegmentedLog implements LogStore {
     if (kept < segment.offsets.length) {
       segment.end = segment.offsets[kept]!;
       segment.offsets.length = kept;
+      segment.room = 0;
       await this.#file.truncate(segment.end);
       await this.#file.sync();
     }
@@ -319,6 +338,7 @@ export class SegmentedLog implements LogStore {
     writeRecord(bytes, 0, mark, this.#durableIndex);
     await this.#file.write(bytes, segment.end);
     segment.end += bytes.length;
+    await this.#file.truncate(segment.end);
   }
 
   #trimCache(): void {
@@ -395,13 +415,13 @@ async function createSegment(disk: Disk, directory: string, firstIndex: number):
     await file.close();
   }
   await disk.syncDirectory(directory);
-  return { path, firstIndex, offsets: [], end: segmentHeader.length };
+  return { path, firstIndex, offsets: [], end: segmentHeader.length, room: 0 };
 }
 
 /** Reads a whole segment; cuts a torn end when it is the last one. */
 async function loadSegment(disk: Disk, path: string, isLast: boolean, logger: Logger): Promise<Segment> {
   const firstIndex = Number(path.slice(-24, -4));
-  const segment: Segment = { path, firstIndex, offsets: [], end: segmentHeader.length };
+  const segment: Segment = { path, firstIndex, offsets: [], end: segmentHeader.length, room: 0 };
   const file = await disk.open(path, { create: false });
   try {
     const bytes = asBuffer(await file.read(0, await file.size()));
@@ -424,12 +444,12 @@ async function loadSegment(disk: Disk, path: string, isLast: boolean, logger: Lo
         continue;
       }
       if (record === undefined || record.entry.Index !== index) {
-        if (!isLast || isKnownDurable(bytes, at, index)) throw damaged(path, at, index);
-        logger.warn('cut an unfinished write off the end of the raft log', {
-          file: path,
-          offset: at,
-          bytes: bytes.length - at,
-        });
+        // Zeros are room that was not used. Were they entries of an earlier segment, the next one would not follow it.
+        const torn = bytes.subarray(at).findLastIndex((byte) => byte !== 0) + 1;
+        if (torn > 0) {
+          if (!isLast || isKnownDurable(bytes, at, index)) throw damaged(path, at, index);
+          logger.warn('cut an unfinished write off the end of the raft log', { file: path, offset: at, bytes: torn });
+        }
         await file.truncate(at);
         await file.sync();
         break;

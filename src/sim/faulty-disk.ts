@@ -189,13 +189,14 @@ export class FaultyDisk {
   }
 }
 
+/** In place, unless the file grows. */
 function changed(bytes: Buffer, { position, bytes: written }: Change): Buffer {
   if (written === undefined) {
     return position <= bytes.length ? bytes.subarray(0, position) : Buffer.concat([bytes], position);
   }
-  if (position === bytes.length) return Buffer.concat([bytes, written]);
-  const result = Buffer.alloc(Math.max(bytes.length, position + written.length));
-  result.set(bytes);
+  const end = position + written.length;
+  const result = end <= bytes.length ? bytes : Buffer.alloc(end);
+  if (result !== bytes) result.set(bytes);
   result.set(written, position);
   return result;
 }

@@ -244,7 +244,8 @@ function flipBit(directory: string): { readonly file: string; readonly offset: n
     .filter((path) => statSync(path).isFile() && readFileSync(path).subarray(0, header.length).toString() === header)
     .toSorted((a, b) => statSync(b).size - statSync(a).size);
   const file = segments[0]!;
-  const offset = Math.floor(statSync(file).size / 2);
+  // The zeros at its end are no entries yet.
+  const offset = Math.floor(readFileSync(file).findLastIndex((byte) => byte !== 0) / 2);
   const descriptor = openSync(file, 'r+');
   const byte = Buffer.alloc(1);
   readSync(descriptor, byte, 0, 1, offset);

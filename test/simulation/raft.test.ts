@@ -39,6 +39,9 @@ describe('a cluster', () => {
   });
 });
 
+/** About one seed in a thousand comes to where counting an entry of an old term does harm. */
+const oldTermSeed = 1055;
+
 /** The first violation among some seeds. */
 async function violation(from: number, options: Partial<RaftClusterOptions>): Promise<unknown> {
   for (let seed = from; seed < from + 400; seed++) {
@@ -66,7 +69,7 @@ describe('the simulation notices', () => {
     ['obedience to leaders of old terms (ignore term check)', 260, { rules: { ...sound, isStale: () => false } }],
     [
       'commits by the count of an entry of an old term',
-      255,
+      oldTermSeed,
       {
         rules: {
           ...sound,
@@ -82,7 +85,9 @@ describe('the simulation notices', () => {
     300_000,
   );
 
-  test('nothing when the rules are the same, put in from outside', async () => {
-    for (const seed of [256, 268]) await new RaftCluster({ ...optionsOf(seed), rules: sound }).run();
+  test('nothing there with the real rules, nor with the same put in from outside', async () => {
+    for (const options of [268, oldTermSeed].map(optionsOf)) {
+      expect(await new RaftCluster({ ...options, rules: sound }).run()).toEqual(await new RaftCluster(options).run());
+    }
   });
 });

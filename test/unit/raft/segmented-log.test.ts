@@ -186,16 +186,56 @@ test('everything appended while the disk works goes into one write', async () =>
   expect(writes).toBe(2);
 });
 
+describe('room at the end of the file', () => {
+  const sizeOf = async (disk: Disk): Promise<number> =>
+    (await disk.open(`log/${(await disk.list('log')).at(-1)}`, { create: false })).size();
+
+  test('takes the next writes, and is given back at the end', async () => {
+    const disk = faultyDisk().mount();
+    const log = await open(disk, 1 << 20);
+    await log.append(entries(1, 1));
+    const size = await sizeOf(disk);
+    for (const entry of entries(2, 9)) await log.append([entry]);
+    expect(await sizeOf(disk)).toBe(size);
+    await log.close();
+    expect(await sizeOf(disk)).toBe(16 + 9 * 56 + markBytes);
+  });
+
+  test('is no unfinished write after a crash, and holds nothing of what was cut off', async () => {
+    const faulty = faultyDisk();
+    const log = await open(faulty.mount(), 1 << 20);
+    await log.append(entries(1, 9));
+    await log.truncateFrom(4);
+    await log.append(entries(4, 5, 2));
+    faulty.crash();
+    const warn = vi.fn();
+    const again = await SegmentedLog.open({ disk: faulty.mount(), directory: 'log', logger: { ...quiet, warn } });
+    expect(texts(await all(again))).toEqual(texts([...entries(1, 3), ...entries(4, 5, 2)]));
+    expect(warn).not.toHaveBeenCalled();
+  });
+
+  test('hides no entries that have become zeros', async () => {
+    const faulty = faultyDisk();
+    const log = await open(faulty.mount());
+    for (const entry of entries(1, 20)) await log.append([entry]);
+    const disk = faulty.mount();
+    const file = await disk.open(faulty.files()[0]!, { create: false, durable: true });
+    await file.write(Buffer.alloc(56), (await file.size()) - 56);
+    await expect(open(disk)).rejects.toThrow(LogCorruptionError);
+  });
+});
+
 describe('after a crash', () => {
   test('what was acknowledged is there, what follows is whole or gone, whatever was torn', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.integer({ min: 0, max: 1e6 }),
         fc.array(fc.integer({ min: 1, max: 2000 })),
-        async (seed, sizes) => {
+        fc.constantFrom(512, 16_384),
+        async (seed, sizes, segmentBytes) => {
           const clock = new VirtualClock();
           const disk = new FaultyDisk({ clock, random: new SeededRandom(seed), latencyMs: 5 });
-          const opening = open(disk.mount());
+          const opening = open(disk.mount(), segmentBytes);
           await clock.advance(200);
           const log = await opening;
           let acknowledged = 0;
