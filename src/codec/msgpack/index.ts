@@ -7,17 +7,10 @@ export { MsgpackError, MsgpackTruncated } from './error.ts';
 export { goZeroTime } from './go-time.ts';
 export { MsgpackReader, type MsgpackType } from './reader.ts';
 export { converted, empty, newer, nil, opt, type OptionalShape, record, type RecordFields, text } from './record.ts';
-export {
-  decodeShape,
-  encodeShape,
-  type Fields,
-  type Shape,
-  type ShapeInput,
-  type ShapeOf,
-  type StructShape,
-} from './shape.ts';
+export { decodeShape, encodeShape, type Shape, type ShapeInput, type ShapeOf } from './shape.ts';
 /** The shapes themselves, under one name because theirs are short: `shapes.struct({ Node: shapes.str })`. */
-export * as shapes from './shape.ts';
+export * as shapes from './shapes.ts';
 export { MsgpackStream } from './stream.ts';
+export type { Fields, StructShape } from './struct.ts';
 export { decodeMsgpack, encodeMsgpack, type MsgpackValue } from './value.ts';
 export { MsgpackWriter } from './writer.ts';

@@ -4,6 +4,7 @@
  * against the bytes that are there before anything is made.
  */
 import { MsgpackError, MsgpackTruncated } from './error.ts';
+import { recentText, recentTextBytesMax } from './recent-texts.ts';
 
 /**
  * Places for values (items, pairs, fields) that any input may fill, and one for so many bytes of it on top. The fullest
@@ -24,7 +25,7 @@ export class MsgpackReader {
   #places: number;
 
   constructor(bytes: Uint8Array, position = 0) {
-    this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.#bytes = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     this.#at = position;
     this.#places = Math.min(placesMax, placesMin + Math.floor(bytes.byteLength / bytesPerPlace));
   }
@@ -161,12 +162,14 @@ export class MsgpackReader {
 
   /** Takes the next bytes if they are exactly `encoded`, as the key that is expected. */
   match(encoded: Uint8Array): boolean {
-    const end = this.#at + encoded.length;
-    if (end > this.#bytes.length) return false;
-    for (let i = 0; i < encoded.length; i++) {
-      if (this.#bytes[this.#at + i] !== encoded[i]) return false;
+    const bytes = this.#bytes;
+    const at = this.#at;
+    const { length } = encoded;
+    if (at + length > bytes.length) return false;
+    for (let i = 0; i < length; i++) {
+      if (bytes[at + i] !== encoded[i]) return false;
     }
-    this.#at = end;
+    this.#at = at + length;
     return true;
   }
 
@@ -218,7 +221,8 @@ export class MsgpackReader {
     if (this.#peek() === 0xc0) return this.#accept('');
     const length = this.#rawLength(false);
     const at = this.#take(length);
-    return this.#bytes.toString(encoding, at, at + length);
+    const recent = length <= recentTextBytesMax ? recentText(this.#bytes, at, length) : undefined;
+    return recent ?? this.#bytes.toString(encoding, at, at + length);
   }
 
   /** Reads the mark and the length of a raw; the bytes follow. */

@@ -4,7 +4,8 @@
  * compiler holds it against the record's type: a field that is missing, or of another type, does not compile.
  */
 import type { MsgpackReader } from './reader.ts';
-import { type Fields, type Shape, str, struct, type StructShape } from './shape.ts';
+import { type Shape, str } from './shape.ts';
+import { type Fields, structAs } from './struct.ts';
 import type { MsgpackWriter } from './writer.ts';
 
 /** A field that is left out in memory when it is zero on the wire. */
@@ -40,52 +41,42 @@ type Row = Readonly<Record<string, unknown>>;
  * @param wireOnly fields that `T` has not: written as zero, passed over when read.
  */
 export function record<T extends object>(fields: RecordFields<T>, wireOnly: Fields = {}): Shape<T> {
-  let known: Layout | undefined;
+  let known: Required<Shape<Row>> | undefined;
   // At first use, as with structs.
-  const layout = (): Layout =>
-    (known ??= layoutOf(fields as Record<string, Shape<unknown> | OptionalShape<unknown>>, wireOnly));
-  const pruned = (row: Row): T => {
-    const left: Record<string, unknown> = {};
-    for (const { name, zero } of layout().kept) {
-      const value = row[name];
-      if (zero === undefined || !isZero(value, zero.zero)) left[name] = value;
-    }
-    return left as T;
-  };
-  let zero: T | undefined;
+  const inner = (): Required<Shape<Row>> =>
+    (known ??= structOf(fields as Record<string, Shape<unknown> | OptionalShape<unknown>>, wireOnly));
   return {
-    write: (writer, value) => layout().inner.write(writer, value),
-    read: (reader) => pruned(layout().inner.read(reader)),
-    writing: (writer, value) => layout().inner.writing(writer, value),
-    *reading(reader) {
-      return pruned(yield* layout().inner.reading(reader));
-    },
+    write: (writer, value) => inner().write(writer, value as Row),
+    read: (reader) => inner().read(reader) as T,
+    writing: (writer, value) => inner().writing(writer, value as Row),
+    reading: (reader) => inner().reading(reader) as Generator<void, T>,
     get zero() {
-      return (zero ??= Object.freeze(pruned(layout().inner.zero)));
+      return inner().zero as T;
     },
   };
 }
 
-interface Layout {
-  readonly inner: StructShape<Fields>;
-  /** The fields of the record; with the shape of those that are left out when they are zero. */
-  readonly kept: readonly { readonly name: string; readonly zero: Shape<unknown> | undefined }[];
-}
-
-function layoutOf(fields: Readonly<Record<string, Shape<unknown> | OptionalShape<unknown>>>, wireOnly: Fields): Layout {
-  const declared = Object.entries(fields);
-  return {
-    inner: struct(
-      Object.fromEntries([
-        ...declared.map(([name, shape]) => [name, 'optional' in shape ? shape.optional : shape] as const),
-        ...Object.entries(wireOnly),
-      ]) as Fields,
-      {
-        omitEmpty: declared.flatMap(([name, shape]) => ('optional' in shape && shape.omitEmpty === true ? [name] : [])),
-      },
-    ),
-    kept: declared.map(([name, shape]) => ({ name, zero: 'optional' in shape ? shape.optional : undefined })),
-  };
+function structOf(
+  fields: Readonly<Record<string, Shape<unknown> | OptionalShape<unknown>>>,
+  wireOnly: Fields,
+): Required<Shape<Row>> {
+  const kept = Object.entries(fields).map(([name, field]) =>
+    'optional' in field
+      ? { name, shape: field.optional, isOptional: true, omitEmpty: field.omitEmpty === true }
+      : { name, shape: field, isOptional: false, omitEmpty: false },
+  );
+  return structAs(
+    { ...Object.fromEntries(kept.map(({ name, shape }) => [name, shape])), ...wireOnly },
+    kept.filter(({ omitEmpty }) => omitEmpty).map(({ name }) => name),
+    (values) => {
+      const row: Record<string, unknown> = {};
+      for (let at = 0; at < kept.length; at++) {
+        const { name, shape, isOptional } = kept[at]!;
+        if (!isOptional || !isZero(values[at], shape.zero)) row[name] = values[at];
+      }
+      return row;
+    },
+  );
 }
 
 /** Whether a field says nothing. An empty list or map does: it is not nil. */

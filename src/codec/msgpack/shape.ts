@@ -1,7 +1,5 @@
 /**
- * A shape describes one type of the wire in both directions, and the TypeScript type follows from it. Records are maps
- * with the Go field names as keys: written with every field and sorted by bytes, read in any order, unknown keys passed
- * over, missing ones zero; as an array too, in the order of declaration.
+ * A shape describes one type of the wire in both directions, and the TypeScript type follows from it.
  */
 import { MsgpackError, MsgpackTruncated } from './error.ts';
 import { decodeGoTime, encodeGoTime, goZeroTime } from './go-time.ts';
@@ -26,8 +24,6 @@ export interface Shape<out T, in In = T> {
 export type ShapeOf<S> = S extends Shape<infer T, never> ? T : never;
 /** What a shape writes. */
 export type ShapeInput<S> = S extends Shape<unknown, infer In> ? In : never;
-
-type AnyShape = Shape<unknown, never>;
 
 /** The bytes of `value`. */
 export function encodeShape<In>(shape: Shape<unknown, In>, value: In): Uint8Array {
@@ -324,182 +320,8 @@ export function lazy<T, In = T>(shape: () => Shape<T, In>): Shape<T, In> {
   };
 }
 
-export type Fields = Readonly<Record<string, AnyShape>>;
-
-/** What a struct of these fields reads. */
-export type StructOf<F extends Fields> = { readonly [K in keyof F]: ShapeOf<F[K]> };
-/** What it writes: a field that is left out has its zero value. */
-export type StructInput<F extends Fields> = { readonly [K in keyof F]?: ShapeInput<F[K]> | undefined };
-
-export interface StructShape<F extends Fields> extends Shape<StructOf<F>, StructInput<F>> {
-  /** For structs that embed this one: `struct({ Datacenter: str, ...queryOptions.fields })`. */
-  readonly fields: F;
-  writing(writer: MsgpackWriter, value: StructInput<F>): Generator<void, void>;
-  reading(reader: MsgpackReader): Generator<void, StructOf<F>>;
-}
-
-/**
- * A Go struct.
- * @param fields in Go's order of declaration, by their names on the wire; embedded structs are spread into it.
- * @param options.omitEmpty fields that are left out when they are empty, as the few that Go marks so.
- */
-export function struct<const F extends Fields>(
-  fields: F,
-  options: { readonly omitEmpty?: readonly (keyof F & string)[] } = {},
-): StructShape<F> {
-  let known: Layout | undefined;
-  // Made at first use: hundreds of structs are declared at every start, and few of them are sent or read soon.
-  const layout = (): Layout => (known ??= layoutOf(fields, options.omitEmpty ?? []));
-  let zero: Record<string, unknown> | undefined;
-  // Made at first use: a struct may hold a lazy shape that is not there yet.
-  const zeroRecord = (): Record<string, unknown> =>
-    (zero ??= Object.freeze(Object.fromEntries(layout().declared.map(({ name, shape }) => [name, shape.zero]))));
-
-  const presentIn = (value: Readonly<Record<string, unknown>>): readonly Field[] => {
-    const { sorted, omitted, required } = layout();
-    return omitted.every(({ name }) => isEmpty(value[name]))
-      ? required
-      : sorted.filter((field) => !field.omitEmpty || !isEmpty(value[field.name]));
-  };
-
-  const write = (writer: MsgpackWriter, value: Readonly<Record<string, unknown>>): void => {
-    const present = presentIn(value);
-    writer.mapHeader(present.length);
-    for (const { name, shape, key } of present) {
-      writer.encoded(key);
-      const field = value[name];
-      shape.write(writer, field === undefined ? shape.zero : field);
-    }
-  };
-
-  function* writing(writer: MsgpackWriter, value: Readonly<Record<string, unknown>>): Generator<void, void> {
-    const present = presentIn(value);
-    writer.mapHeader(present.length);
-    for (const { name, shape, key } of present) {
-      writer.encoded(key);
-      const field = value[name] === undefined ? shape.zero : value[name];
-      if (shape.writing === undefined) shape.write(writer, field);
-      else yield* shape.writing(writer, field);
-    }
-  }
-
-  /** Which field the next key names. The peer writes them sorted, so it is nearly always the one after the last. */
-  const fieldAt = ({ sorted, byName }: Layout, reader: MsgpackReader, expected: number): number | undefined =>
-    expected < sorted.length && reader.match(sorted[expected]!.key) ? expected : byName.get(reader.str());
-
-  const readMap = (reader: MsgpackReader, record: Record<string, unknown>): void => {
-    const own = layout();
-    let expected = 0;
-    for (let rest = reader.mapHeader() ?? 0; rest > 0; rest--) {
-      const at = fieldAt(own, reader, expected);
-      if (at === undefined) {
-        reader.skip();
-        continue;
-      }
-      const { name, shape } = own.sorted[at]!;
-      record[name] = readAt(name, shape, reader);
-      expected = at + 1;
-    }
-  };
-
-  const readArray = (reader: MsgpackReader, record: Record<string, unknown>): void => {
-    const { declared } = layout();
-    const count = reader.arrayHeader() ?? 0;
-    for (let i = 0; i < count; i++) {
-      const field = declared[i];
-      if (field === undefined) reader.skip();
-      else record[field.name] = readAt(field.name, field.shape, reader);
-    }
-  };
-
-  function* reading(reader: MsgpackReader): Generator<void, StructOf<F>> {
-    const own = layout();
-    reader.fill(own.declared.length + 1);
-    const record: Record<string, unknown> = { ...zeroRecord() };
-    if (reader.nil()) return record as StructOf<F>;
-    if (reader.peekType() === 'array') {
-      readArray(reader, record);
-      return record as StructOf<F>;
-    }
-    let expected = 0;
-    for (let rest = reader.mapHeader() ?? 0; rest > 0; rest--) {
-      const at = fieldAt(own, reader, expected);
-      if (at === undefined) {
-        reader.skip();
-        continue;
-      }
-      const { name, shape } = own.sorted[at]!;
-      record[name] = shape.reading === undefined ? readAt(name, shape, reader) : yield* shape.reading(reader);
-      expected = at + 1;
-    }
-    return record as StructOf<F>;
-  }
-
-  return {
-    fields,
-    write,
-    writing,
-    reading,
-    read: (reader) => {
-      reader.fill(layout().declared.length + 1);
-      const record = { ...zeroRecord() };
-      if (reader.nil()) return record as StructOf<F>;
-      if (reader.peekType() === 'array') readArray(reader, record);
-      else readMap(reader, record);
-      return record as StructOf<F>;
-    },
-    get zero() {
-      return zeroRecord() as StructOf<F>;
-    },
-  };
-}
-
-interface Field {
-  readonly name: string;
-  readonly shape: Shape<unknown, unknown>;
-  /** Its name as it is on the wire. */
-  readonly key: Uint8Array;
-  readonly omitEmpty: boolean;
-}
-
-interface Layout {
-  /** In Go's order of declaration. */
-  readonly declared: readonly Field[];
-  readonly sorted: readonly Field[];
-  /** Places in `sorted`. */
-  readonly byName: ReadonlyMap<string, number>;
-  readonly omitted: readonly Field[];
-  readonly required: readonly Field[];
-}
-
-function layoutOf(fields: Fields, omitEmpty: readonly string[]): Layout {
-  const declared = Object.entries(fields).map(([name, shape]) => ({
-    name,
-    shape: shape as Shape<unknown, unknown>,
-    key: encodeShape(str, name),
-    omitEmpty: omitEmpty.includes(name),
-  }));
-  // Names are ASCII, where UTF-16 order is byte order.
-  const sorted = declared.toSorted((a, b) => (a.name < b.name ? -1 : 1));
-  const omitted = sorted.filter((field) => field.omitEmpty);
-  return {
-    declared,
-    sorted,
-    byName: new Map(sorted.map((field, at) => [field.name, at])),
-    omitted,
-    required: omitted.length === 0 ? sorted : sorted.filter((field) => !field.omitEmpty),
-  };
-}
-
-function isEmpty(value: unknown): boolean {
-  if (value === undefined || value === null || value === '' || value === 0 || value === 0n || value === false)
-    return true;
-  if (value instanceof Uint8Array || Array.isArray(value)) return value.length === 0;
-  return typeof value === 'object' && Object.keys(value).length === 0;
-}
-
 /** Reads one part of a value; an error says which. */
-function readAt<T>(step: string | number, shape: Shape<T, never>, reader: MsgpackReader): T {
+export function readAt<T>(step: string | number, shape: Shape<T, never>, reader: MsgpackReader): T {
   try {
     return shape.read(reader);
   } catch (error) {

@@ -59,7 +59,7 @@ export class MsgpackWriter {
       else this.#wide(value);
       return;
     }
-    invariant(Number.isSafeInteger(value), `an integer on the wire is exact, got ${value}`);
+    invariant(Number.isSafeInteger(value), 'an integer on the wire is exact');
     if (value >= 0) {
       if (value < 0x80) this.#byte(value);
       else if (value <= 0xff) this.#marked(0xcc, value, 1);

@@ -1,0 +1,193 @@
+/**
+ * Go structs are maps with the field names as keys: written with every field and sorted by bytes, read in any order,
+ * unknown keys passed over, missing ones zero; as an array too, in the order of declaration.
+ */
+import type { MsgpackReader } from './reader.ts';
+import { encodeShape, readAt, type Shape, type ShapeInput, type ShapeOf, str } from './shape.ts';
+import type { MsgpackWriter } from './writer.ts';
+
+export type Fields = Readonly<Record<string, Shape<unknown, never>>>;
+
+/** What a struct of these fields reads. */
+export type StructOf<F extends Fields> = { readonly [K in keyof F]: ShapeOf<F[K]> };
+/** What it writes: a field that is left out has its zero value. */
+export type StructInput<F extends Fields> = { readonly [K in keyof F]?: ShapeInput<F[K]> | undefined };
+
+export interface StructShape<F extends Fields> extends Shape<StructOf<F>, StructInput<F>> {
+  /** For structs that embed this one: `struct({ Datacenter: str, ...queryOptions.fields })`. */
+  readonly fields: F;
+  writing(writer: MsgpackWriter, value: StructInput<F>): Generator<void, void>;
+  reading(reader: MsgpackReader): Generator<void, StructOf<F>>;
+}
+
+/**
+ * A Go struct.
+ * @param fields in Go's order of declaration, by their names on the wire; embedded structs are spread into it.
+ * @param options.omitEmpty fields that are left out when they are empty, as the few that Go marks so.
+ */
+export function struct<const F extends Fields>(
+  fields: F,
+  options: { readonly omitEmpty?: readonly (keyof F & string)[] } = {},
+): StructShape<F> {
+  let names: readonly string[] | undefined;
+  const made = (values: readonly unknown[]): StructOf<F> => {
+    names ??= Object.keys(fields);
+    const record: Record<string, unknown> = {};
+    for (let at = 0; at < names.length; at++) record[names[at]!] = values[at];
+    return record as StructOf<F>;
+  };
+  return Object.assign(structAs(fields, options.omitEmpty ?? [], made), { fields });
+}
+
+/**
+ * A Go struct that is something else in memory.
+ * @param made gets the values of all fields in their order of declaration.
+ */
+export function structAs<T>(
+  fields: Fields,
+  omitEmpty: readonly string[],
+  made: (values: readonly unknown[]) => T,
+): Required<Shape<T, Readonly<Record<string, unknown>>>> {
+  let known: Layout | undefined;
+  // Made at first use: hundreds of structs are declared at every start, and few of them are sent or read soon.
+  const layout = (): Layout => (known ??= layoutOf(fields, omitEmpty));
+  let knownZeros: readonly unknown[] | undefined;
+  // Made at first use: a struct may hold a lazy shape that is not there yet.
+  const zeros = (): readonly unknown[] => (knownZeros ??= layout().declared.map(({ shape }) => shape.zero));
+  let zero: T | undefined;
+
+  const presentIn = (value: Readonly<Record<string, unknown>>): readonly Field[] => {
+    const { sorted, omitted, required } = layout();
+    return omitted.every(({ name }) => isEmpty(value[name]))
+      ? required
+      : sorted.filter((field) => !field.omitEmpty || !isEmpty(value[field.name]));
+  };
+
+  const write = (writer: MsgpackWriter, value: Readonly<Record<string, unknown>>): void => {
+    const present = presentIn(value);
+    writer.mapHeader(present.length);
+    for (const { name, shape, key } of present) {
+      writer.encoded(key);
+      const field = value[name];
+      shape.write(writer, field === undefined ? shape.zero : field);
+    }
+  };
+
+  function* writing(writer: MsgpackWriter, value: Readonly<Record<string, unknown>>): Generator<void, void> {
+    const present = presentIn(value);
+    writer.mapHeader(present.length);
+    for (const { name, shape, key } of present) {
+      writer.encoded(key);
+      const field = value[name] === undefined ? shape.zero : value[name];
+      if (shape.writing === undefined) shape.write(writer, field);
+      else yield* shape.writing(writer, field);
+    }
+  }
+
+  /** Which field the next key names. The peer writes them sorted, so it is nearly always the one after the last. */
+  const fieldAt = ({ sorted, byName }: Layout, reader: MsgpackReader, expected: number): number | undefined =>
+    expected < sorted.length && reader.match(sorted[expected]!.key) ? expected : byName.get(reader.str());
+
+  /** Reads what is no map. @returns the number of pairs that follow otherwise. */
+  const begin = (reader: MsgpackReader, values: unknown[]): number => {
+    reader.fill(values.length + 1);
+    if (reader.peekType() !== 'array') return reader.mapHeader() ?? 0;
+    const { declared } = layout();
+    const count = reader.arrayHeader() ?? 0;
+    for (let at = 0; at < count; at++) {
+      const field = declared[at];
+      if (field === undefined) reader.skip();
+      else values[at] = readAt(field.name, field.shape, reader);
+    }
+    return 0;
+  };
+
+  const read = (reader: MsgpackReader): T => {
+    const own = layout();
+    const values = zeros().slice();
+    for (let rest = begin(reader, values), expected = 0; rest > 0; rest--) {
+      const at = fieldAt(own, reader, expected);
+      if (at === undefined) {
+        reader.skip();
+        continue;
+      }
+      const { name, shape, place } = own.sorted[at]!;
+      values[place] = readAt(name, shape, reader);
+      expected = at + 1;
+    }
+    return made(values);
+  };
+
+  function* reading(reader: MsgpackReader): Generator<void, T> {
+    const own = layout();
+    const values = zeros().slice();
+    for (let rest = begin(reader, values), expected = 0; rest > 0; rest--) {
+      const at = fieldAt(own, reader, expected);
+      if (at === undefined) {
+        reader.skip();
+        continue;
+      }
+      const { name, shape, place } = own.sorted[at]!;
+      values[place] = shape.reading === undefined ? readAt(name, shape, reader) : yield* shape.reading(reader);
+      expected = at + 1;
+    }
+    return made(values);
+  }
+
+  return {
+    write,
+    writing,
+    read,
+    reading,
+    get zero() {
+      return (zero ??= Object.freeze(made(zeros())));
+    },
+  };
+}
+
+interface Field {
+  readonly name: string;
+  readonly shape: Shape<unknown, unknown>;
+  /** In the order of declaration. */
+  readonly place: number;
+  /** Its name as it is on the wire. */
+  readonly key: Uint8Array;
+  readonly omitEmpty: boolean;
+}
+
+interface Layout {
+  /** In Go's order of declaration. */
+  readonly declared: readonly Field[];
+  readonly sorted: readonly Field[];
+  /** Places in `sorted`. */
+  readonly byName: ReadonlyMap<string, number>;
+  readonly omitted: readonly Field[];
+  readonly required: readonly Field[];
+}
+
+function layoutOf(fields: Fields, omitEmpty: readonly string[]): Layout {
+  const declared = Object.entries(fields).map(([name, shape], place) => ({
+    name,
+    place,
+    shape: shape as Shape<unknown, unknown>,
+    key: encodeShape(str, name),
+    omitEmpty: omitEmpty.includes(name),
+  }));
+  // Names are ASCII, where UTF-16 order is byte order.
+  const sorted = declared.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  const omitted = sorted.filter((field) => field.omitEmpty);
+  return {
+    declared,
+    sorted,
+    byName: new Map(sorted.map((field, at) => [field.name, at])),
+    omitted,
+    required: omitted.length === 0 ? sorted : sorted.filter((field) => !field.omitEmpty),
+  };
+}
+
+function isEmpty(value: unknown): boolean {
+  if (value === undefined || value === null || value === '' || value === 0 || value === 0n || value === false)
+    return true;
+  if (value instanceof Uint8Array || Array.isArray(value)) return value.length === 0;
+  return typeof value === 'object' && Object.keys(value).length === 0;
+}
