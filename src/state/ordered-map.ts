@@ -28,43 +28,49 @@ export interface Ordered<V> {
 }
 
 export class OrderedMap<V> implements Ordered<V> {
-  readonly #tree: BTree<V>;
-
-  constructor(tree: BTree<V> = new BTree<string, V>(undefined, compare)) {
-    this.#tree = tree;
-  }
+  /**
+   * From the second key on. Most maps never get one (the checks of an instance, the instances at an address), and a tree
+   * takes 500 bytes.
+   */
+  #tree: BTree<V> | undefined;
+  /** Until then. */
+  #onlyKey: string | undefined;
+  #onlyValue: V | undefined;
 
   get size(): number {
-    return this.#tree.size;
+    return this.#tree?.size ?? (this.#onlyKey === undefined ? 0 : 1);
   }
 
   holds(count: number): boolean {
-    return this.#tree.size >= count;
+    return this.size >= count;
   }
 
   get(key: string): V | undefined {
-    return this.#tree.get(key);
+    return key === this.#onlyKey ? this.#onlyValue : this.#tree?.get(key);
   }
 
   has(key: string): boolean {
-    return this.#tree.has(key);
+    return this.#tree?.has(key) ?? key === this.#onlyKey;
   }
 
   set(key: string, value: V): void {
-    this.#tree.set(key, value);
+    if (this.#tree === undefined && (this.#onlyKey ?? key) === key) this.#keepOnly(key, value);
+    else this.#grown().set(key, value);
   }
 
   delete(key: string): boolean {
-    return this.#tree.delete(key);
+    if (key !== this.#onlyKey) return this.#tree?.delete(key) ?? false;
+    this.#keepOnly(undefined, undefined);
+    return true;
   }
 
   values(): V[] {
-    return this.#tree.valuesArray();
+    return this.#tree?.valuesArray() ?? (this.#onlyKey === undefined ? [] : [this.#onlyValue as V]);
   }
 
   /** Values in key order, one by one. The map must not be changed meanwhile; a copy is not. */
   eachValue(): IterableIterator<V> {
-    return this.#tree.values();
+    return (this.#tree ?? this.values()).values();
   }
 
   /** O(1), as {@link clone}. */
@@ -75,19 +81,20 @@ export class OrderedMap<V> implements Ordered<V> {
 
   /** Pairs in key order, one by one. The map must not be changed meanwhile; a copy is not. */
   [Symbol.iterator](): IterableIterator<[string, V]> {
-    return this.#tree.entries();
+    return this.#tree?.entries() ?? this.#onlyPairs().values();
   }
 
   /** Calls `visit` in key order. The map must not be changed meanwhile. */
   forEach(visit: (value: V, key: string) => void): void {
-    this.#tree.forEachPair((key, value) => {
+    this.#tree?.forEachPair((key, value) => {
       visit(value, key);
     });
+    if (this.#onlyKey !== undefined) visit(this.#onlyValue as V, this.#onlyKey);
   }
 
   /** The same for the keys that begin with `prefix`: costs what it finds. */
   forPrefix(prefix: string, visit: (value: V, key: string) => void): void {
-    this.#tree.forRange(prefix, prefix + last, false, (key, value) => {
+    this.#grown().forRange(prefix, prefix + last, false, (key, value) => {
       visit(value, key);
     });
   }
@@ -97,7 +104,7 @@ export class OrderedMap<V> implements Ordered<V> {
     return {
       holds: (count) => {
         let found = 0;
-        this.#tree.forRange(prefix, prefix + last, false, () => (++found < count ? undefined : { break: found }));
+        this.#grown().forRange(prefix, prefix + last, false, () => (++found < count ? undefined : { break: found }));
         return found >= count;
       },
       get: (key) => this.get(key),
@@ -108,18 +115,41 @@ export class OrderedMap<V> implements Ordered<V> {
         });
         return values;
       },
-      valuesOfNow: () => valuesUnder(prefix, this.#tree.clone()),
+      valuesOfNow: () => valuesUnder(prefix, this.#grown().clone()),
     };
   }
 
   /** Up to `limit` values whose keys begin with `prefix`. */
   firstOfPrefix(prefix: string, limit: number): V[] {
-    return this.#tree.getRange(prefix, prefix + last, false, limit).map(([, value]) => value);
+    // The tree gives one more than it is asked for.
+    const pairs = this.#grown().getRange(prefix, prefix + last, false, limit);
+    return pairs.slice(0, limit).map(([, value]) => value);
   }
 
   /** A copy that later writes do not reach. O(1); the first writes afterwards copy the pages they touch. */
   clone(): OrderedMap<V> {
-    return new OrderedMap(this.#tree.clone());
+    const copy = new OrderedMap<V>();
+    copy.#tree = this.#tree?.clone();
+    copy.#keepOnly(this.#onlyKey, this.#onlyValue);
+    return copy;
+  }
+
+  /** The tree, made now if there is none. */
+  #grown(): BTree<V> {
+    if (this.#tree === undefined) {
+      this.#tree = new BTree<string, V>(this.#onlyPairs(), compare);
+      this.#keepOnly(undefined, undefined);
+    }
+    return this.#tree;
+  }
+
+  #onlyPairs(): [string, V][] {
+    return this.#onlyKey === undefined ? [] : [[this.#onlyKey, this.#onlyValue as V]];
+  }
+
+  #keepOnly(key: string | undefined, value: V | undefined): void {
+    this.#onlyKey = key;
+    this.#onlyValue = value;
   }
 }
 
