@@ -46,6 +46,18 @@ const cleanUpOnce: Readonly<Record<string, string>> = {
   24: '--memory-reducer-gc-count=1',
 };
 
+/**
+ * V8 goes through the whole heap for each 64 MB of buffers, however large the heap is: several times for one long list
+ * that comes from another server. That of Node.js 24 can count buffers as part of the heap instead. It would then let
+ * the heap grow fourfold between two collections, so that is held to twofold.
+ */
+export function bufferFlags(nodeMajor: number, heldBytes: number): readonly string[] {
+  if (nodeMajor !== 24) return [];
+  return heldBytes > thriftyBytesMax
+    ? ['--external-memory-accounted-in-global-limit', '--heap-growing-percent=100']
+    : ['--no-external-memory-accounted-in-global-limit', '--heap-growing-percent=0'];
+}
+
 /** Decides by what each look shows; begins small. */
 export class HeapPolicy {
   #mode: HeapMode = 'small';
@@ -80,7 +92,8 @@ export function followLoad(): void {
   const policy = new HeapPolicy();
   let inForce: readonly string[] = [];
   let before = performance.eventLoopUtilization();
-  const once = cleanUpOnce[Number.parseInt(process.versions.node)];
+  const nodeMajor = Number.parseInt(process.versions.node);
+  const once = cleanUpOnce[nodeMajor];
   if (once !== undefined) v8.setFlagsFromString(once);
   const decide = (): void => {
     const young = v8.getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space');
@@ -89,6 +102,7 @@ export function followLoad(): void {
     const flags = [
       policy.modeWith(heldBytes) === 'small' ? '--optimize-for-size' : '--no-optimize-for-size',
       `--semi-space-growth-factor=${mayGrow ? 2 : 1}`,
+      ...bufferFlags(nodeMajor, heldBytes),
     ];
     for (const flag of flags) if (!inForce.includes(flag)) v8.setFlagsFromString(flag);
     inForce = flags;

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import v8 from 'node:v8';
 import { afterEach, beforeEach, describe, expect, type MockInstance, test, vi } from 'vitest';
 import {
+  bufferFlags,
   busyLooks,
   busyShare,
   calmLooks,
@@ -62,6 +63,13 @@ test('the young generation grows with what the heap holds', () => {
     return youngMb;
   };
   expect([1, 20, 100, 300, 2_000].map(growsTo)).toEqual([16, 16, 16, 32, 32]);
+});
+
+test('buffers count as part of a large heap, where V8 knows how', () => {
+  const counted = '--external-memory-accounted-in-global-limit';
+  expect(bufferFlags(24, thriftyBytesMax + 1)).toContain(counted);
+  expect(bufferFlags(24, thriftyBytesMax)).not.toContain(counted);
+  expect(bufferFlags(20, thriftyBytesMax + 1)).toEqual([]);
 });
 
 test('V8 leaves the young generation as it is when it is told so while it runs', () => {
