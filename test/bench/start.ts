@@ -2,14 +2,7 @@
 import type { Context } from './support/context.ts';
 import { progress, type Section, show } from './support/report.ts';
 import { median, quantile } from './support/stats.ts';
-import {
-  consulOrReason,
-  portolan,
-  RunningSubject,
-  type StartTimes,
-  type Subject,
-  takingTurns,
-} from './support/subject.ts';
+import { consulOrReason, portolan, type StartTimes, type Subject, takingTurns, timeStart } from './support/subject.ts';
 
 const rounds = 20;
 const quickRounds = 4;
@@ -23,13 +16,8 @@ export async function measureStart(context: Context): Promise<Section> {
   const times = new Map<string, StartTimes[]>(subjects.map(({ name }) => [name, []]));
   const total = context.quick ? quickRounds : rounds;
   for (const subject of takingTurns(subjects, total)) {
-    const running = new RunningSubject(subject, { port });
-    try {
-      const made = times.get(subject.name)!.push(await running.started());
-      progress(`start: ${subject.name}, ${made} of ${total}`);
-    } finally {
-      await running.stop();
-    }
+    const made = times.get(subject.name)!.push(await timeStart(subject, port));
+    progress(`start: ${subject.name}, ${made} of ${total}`);
   }
   const figures = subjects.map(({ name }) => {
     const answer = times.get(name)!.map(({ answerMs }) => answerMs);

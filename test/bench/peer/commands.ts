@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { progress } from '../support/report.ts';
-import { RunningSubject, type Subject, subjectEnv, takingTurns } from '../support/subject.ts';
+import { type RunningSubject, type Subject, subjectEnv, takingTurns, timeStart } from '../support/subject.ts';
 import type { Extent } from './extent.ts';
 import type { Figure, Note } from './figures.ts';
 
@@ -25,14 +25,9 @@ export async function measureStarts(
 ): Promise<void> {
   progress('starts');
   for (const subject of takingTurns(subjects, extent.starts)) {
-    const running = new RunningSubject(subject, { port });
-    try {
-      const { answerMs, leaderMs } = await running.started();
-      note(startFigure, subject.name, leaderMs);
-      note(answerFigure, subject.name, answerMs);
-    } finally {
-      await running.stop();
-    }
+    const { answerMs, leaderMs } = await timeStart(subject, port);
+    note(startFigure, subject.name, leaderMs);
+    note(answerFigure, subject.name, answerMs);
   }
 }
 

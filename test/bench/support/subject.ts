@@ -214,3 +214,13 @@ export class RunningSubject {
     rmSync(this.#cwd, { recursive: true, force: true });
   }
 }
+
+/** Starts an agent and ends it again. */
+export async function timeStart(subject: Subject, port: number): Promise<StartTimes> {
+  const running = new RunningSubject(subject, { port });
+  try {
+    return await running.started();
+  } finally {
+    await running.stop();
+  }
+}
