@@ -14,6 +14,7 @@ import type {
   TxnResult,
 } from '../../model/index.ts';
 import { hiddenQueryToken } from '../../model/index.ts';
+import { selecting } from '../../ports/index.ts';
 import type { Authorizer } from './authorizer.ts';
 
 export type Sees<T> = (authorizer: Authorizer) => (record: T) => boolean;
@@ -88,9 +89,11 @@ export function* narrowingDump(
 ): Generator<void, readonly NodeInfo[]> {
   const visible: NodeInfo[] = [];
   for (const info of yield* authorizer.keeping(dump, seesNode(authorizer))) {
-    const Services = yield* authorizer.keeping(info.Services, seesService(authorizer));
-    const Checks = yield* authorizer.keeping(info.Checks, seesCheck(authorizer));
-    visible.push(Services === info.Services && Checks === info.Checks ? info : { ...info, Services, Checks });
+    // Not kept: a table with the lists of 100,000 nodes holds the event loop for 40 ms when it grows.
+    const Services = yield* selecting(info.Services, seesService(authorizer));
+    const Checks = yield* selecting(info.Checks, seesCheck(authorizer));
+    const isWhole = Services.length === info.Services.length && Checks.length === info.Checks.length;
+    visible.push(isWhole ? info : { ...info, Services, Checks });
     yield;
   }
   return visible;

@@ -1,0 +1,25 @@
+import { expect, test, vi } from 'vitest';
+import type { NodeInfo } from '../../../../src/model/index.ts';
+import { atOnce } from '../../../../src/ports/index.ts';
+import { Authorizer } from '../../../../src/server/acl/authorizer.ts';
+import { narrowingDump } from '../../../../src/server/acl/visible.ts';
+
+const node = (Node: string, ...services: string[]) =>
+  ({
+    Node,
+    Services: services.map((Service) => ({ Service })),
+    Checks: services.map((ServiceName) => ({ Node, ServiceName })),
+  }) as unknown as NodeInfo;
+
+test('a token sees its part of each node, and nothing is kept for each', () => {
+  const names = (['node', 'service'] as const).map(
+    (resource) => ({ resource, match: 'exact', name: 'secret', access: 'deny' }) as const,
+  );
+  const authorizer = new Authorizer([{ names, singles: {} }], 'allow');
+  const keeping = vi.spyOn(authorizer, 'keeping');
+  const dump = [node('a', 'web'), node('b', 'secret', 'web'), node('secret', 'web')];
+  const seen = atOnce(narrowingDump(authorizer, dump));
+  expect(seen).toEqual([node('a', 'web'), node('b', 'web')]);
+  expect(seen[0]).toBe(dump[0]);
+  expect(keeping).toHaveBeenCalledOnce();
+});
