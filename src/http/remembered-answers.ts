@@ -34,8 +34,8 @@ const parameters: ReadonlySet<string> = new Set([
 
 /** Answers kept at a time; the oldest go first. */
 const answersMax = 4096;
-/** Longest answer that is kept: writing a longer one costs more than making it (bytes). */
-const answerBytesMax = 64 * 1024;
+/** Longest answer that is kept: the names of 10,000 services. With longer ones nearly all the cost is writing (bytes). */
+const answerBytesMax = 256 * 1024;
 /** All of them together (bytes). */
 const bytesMax = 16 * 1024 * 1024;
 

@@ -76,6 +76,14 @@ test('who asks the same gets the same bytes, and the endpoint is asked once', as
   expect(harness.calls.length).toBe(before + 1);
 });
 
+test.each([
+  [200_000, 1],
+  [300_000, 3],
+])('for three answers of %i bytes the endpoint is asked %i times', async (bytes, times) => {
+  value = 'x'.repeat(bytes);
+  expect(await timesAsked('/v1/kv/a?raw')).toBe(times);
+});
+
 test('each answer has the date of its second', async () => {
   const asking = await client();
   const dates: number[] = [];
