@@ -13,6 +13,7 @@ export interface Extent {
   readonly settleMs: number;
   readonly idleMs: number;
   readonly watchers: number;
+  /** In each round. */
   readonly wakes: number;
   /** Names in the big catalog; five instances of each. */
   readonly services: number;

@@ -8,7 +8,14 @@ import type { Context } from '../support/context.ts';
 import { measureFanOut } from '../support/fan-out.ts';
 import { missingTool } from '../support/load.ts';
 import { progress, type Section } from '../support/report.ts';
-import { consulOrReason, portolan, RunningSubject, type Subject, type SubjectOptions } from '../support/subject.ts';
+import {
+  consulOrReason,
+  portolan,
+  RunningSubject,
+  type Subject,
+  type SubjectOptions,
+  takingTurns,
+} from '../support/subject.ts';
 import { measureCommands, measureStarts } from './commands.ts';
 import { fillFew, fillMany } from './contents.ts';
 import { complete, type Extent, quick } from './extent.ts';
@@ -123,7 +130,7 @@ async function measureDev(subjects: readonly Subject[], extent: Extent, note: No
     for (const subject of running) await fillFew(subject);
     const { kv, health, a, srv } = readLoads('`-dev`', clientsOfDev, 'web', goals);
     await measureLoads(running, [kv, health, a, srv], extent, note);
-    for (const subject of running) {
+    for (const subject of takingTurns(running, extent.rounds)) {
       progress(`waking ${extent.watchers} blocking queries: ${subject.name}`);
       const { lastWakeMs } = await measureFanOut(subject, extent.watchers, extent.wakes);
       for (const wake of lastWakeMs) note(wakeFigure(extent.watchers), subject.name, wake);
