@@ -24,7 +24,11 @@ const faultMs = 1_600;
 const loadMs = 3_500;
 /** From the end of a fault until all servers are one cluster again (ms). */
 const recoveryLimitMs = 60_000;
+/** How often a round is played until its clients were answered: a busy machine may take all its time for an election. */
+const playsMax = 4;
 const diskMegabytes = 64;
+/** More than a log has room for without asking the disk. */
+const longValueBytes = 300_000;
 /** A server may give up when it cannot write; its supervisor starts it again after this (ms). */
 const restartMs = 500;
 
@@ -72,18 +76,26 @@ const faults: Readonly<Record<string, Fault>> = {
     cluster.network.partition(...cluster.servers.map(({ host }) => [host]));
     return async () => cluster.network.heal();
   },
-  'a leader without disk space': async ({ cluster, disks }) => {
-    const leader = await cluster.leader();
-    disks.get(leader)!.fill();
-    return async () => disks.get(leader)!.free();
+  'a leader without disk space': async (scene) => {
+    const leader = await scene.cluster.leader();
+    return fillDisk(scene, leader, leader);
   },
   'a follower without disk space': async (scene) => {
     const leader = await scene.cluster.leader();
-    const follower = scene.cluster.servers.find((server) => server !== leader)!;
-    scene.disks.get(follower)!.fill();
-    return async () => scene.disks.get(follower)!.free();
+    return fillDisk(
+      scene,
+      scene.cluster.servers.find((server) => server !== leader)!,
+      leader,
+    );
   },
 };
+
+function fillDisk({ disks }: Scene, victim: Member, leader: Member): () => Promise<void> {
+  disks.get(victim)!.fill();
+  // The clients' short writes would all fit into the room that the log has made ahead.
+  leader.put('/v1/kv/long', 'x'.repeat(longValueBytes)).catch(() => undefined);
+  return async () => disks.get(victim)!.free();
+}
 
 describe.skipIf(needs === undefined).each(wantedKinds())('histories of three %s servers', (kind: Kind) => {
   let scene: Scene;
@@ -111,7 +123,8 @@ describe.skipIf(needs === undefined).each(wantedKinds())('histories of three %s 
   const names = Object.keys(faults);
   const schedule = Array.from({ length: rounds }, (_, round) => ({ round, fault: names[round % names.length]! }));
 
-  test.each(schedule)(`round $round: $fault (seed ${seed})`, async ({ round, fault }) => {
+  /** Plays a round and checks its histories. @returns how many answers a client got on average */
+  async function play(round: number, fault: string, attempt: number): Promise<number> {
     const { cluster } = scene;
     const count = Math.min(atOnce, histories - round * atOnce);
     // Made while the servers are well.
@@ -121,7 +134,7 @@ describe.skipIf(needs === undefined).each(wantedKinds())('histories of three %s 
     const played = Array.from({ length: count }, (_, at) =>
       playHistory({
         servers: cluster.servers,
-        prefix: `history/${round}/${at}`,
+        prefix: `history/${round}/${attempt}/${at}`,
         keys: 2,
         sessions: sessions.slice(at * clients, (at + 1) * clients),
         operations: 60,
@@ -134,8 +147,6 @@ describe.skipIf(needs === undefined).each(wantedKinds())('histories of three %s 
     await pause(faultMs);
     await mend();
     const told = await Promise.all(played);
-    // A round in which nobody is answered proves nothing.
-    expect(told.flat().filter(({ output }) => output !== undefined).length).toBeGreaterThan(count * clients);
     for (const history of told) {
       for (const [key, operations] of byKey(history)) {
         const verdict = checkHistory(kvModel, operations);
@@ -144,6 +155,19 @@ describe.skipIf(needs === undefined).each(wantedKinds())('histories of three %s 
     }
     await cluster.formed(cluster.servers, recoveryLimitMs);
     await cluster.leader();
+    return told.flat().filter(({ output }) => output !== undefined).length / sessions.length;
+  }
+
+  const timeout = playsMax * recoveryLimitMs;
+  test.each(schedule)(`round $round: $fault (seed ${seed})`, { timeout }, async ({ round, fault }) => {
+    // A round in which nobody is answered proves nothing.
+    let answers = 0;
+    for (let attempt = 0; attempt < playsMax && answers <= 1; attempt++) answers = await play(round, fault, attempt);
+    expect(answers).toBeGreaterThan(1);
+  });
+
+  test.runIf(rounds >= names.length)('the full disks were met', () => {
+    expect(scene.cluster.servers.some(({ log }) => log.includes('no space left on device'))).toBe(true);
   });
 });
 
