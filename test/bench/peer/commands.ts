@@ -1,6 +1,5 @@
 /** Processor time of the commands that people and probes type, and of a start: what each run costs. */
 import { execFile } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { progress } from '../support/report.ts';
 import { type RunningSubject, type Subject, subjectEnv, takingTurns, timeStart } from '../support/subject.ts';
@@ -41,21 +40,17 @@ export async function measureCommands(
   for (const { ours, theirs } of commands) {
     progress(`command ${ours}`);
     const figure: Figure = { name: `processor time of \`${ours}\``, unit: 'ms', less: true, goal: 1.25 };
-    for (const [at, { name, command, isPeer }] of takingTurns([...subjects.entries()], extent.rounds)) {
+    // Run by run: the speed of a shared machine changes by a third within seconds.
+    for (const [at, { name, command, isPeer }] of takingTurns([...subjects.entries()], extent.commands)) {
       const { address, target } = agents[at]!;
-      const words = [...command.slice(1), isPeer ? theirs : ours];
-      const env = { ...subjectEnv, CONSUL_HTTP_ADDR: `${address}:${target.port}` };
-      await run(command[0]!, words, { env });
-      const beforeMs = endedChildrenMs();
-      for (let made = 0; made < extent.commands; made++) await run(command[0]!, words, { env });
-      note(figure, name, (endedChildrenMs() - beforeMs) / extent.commands);
+      note(figure, name, await processorMsOf([...command, isPeer ? theirs : ours], `${address}:${target.port}`));
     }
   }
 }
 
-/** Processor time of all processes that were started here and have ended. */
-function endedChildrenMs(): number {
-  const fields = readFileSync('/proc/self/stat', 'utf8').split(') ')[1]!.split(' ');
-  // cutime and cstime, in ticks of 10 ms.
-  return (Number(fields[13]) + Number(fields[14])) * 10;
+/** The shell tells it to the millisecond; /proc counts in steps of ten. */
+async function processorMsOf(words: readonly string[], agent: string): Promise<number> {
+  const env = { ...subjectEnv, CONSUL_HTTP_ADDR: agent, TIMEFORMAT: '%3U %3S', LC_ALL: 'C' };
+  const { stderr } = await run('bash', ['-c', 'time "$@" 2>&1', 'bash', ...words], { env });
+  return stderr.split(' ').reduce((sum, seconds) => sum + Number(seconds) * 1000, 0);
 }

@@ -7,7 +7,7 @@ export interface Extent {
   readonly warmUpS: number;
   /** Many, because Consul waits a random time before it elects itself. */
   readonly starts: number;
-  /** Runs of each command in a round: the system counts their time in steps of 10 ms. */
+  /** Runs of each command. */
   readonly commands: number;
   /** From leader to the look at the idle agent, and its length (ms). */
   readonly settleMs: number;
@@ -31,7 +31,7 @@ export const complete: Extent = {
   loadS: 2,
   warmUpS: 1,
   starts: 21,
-  commands: 20,
+  commands: 61,
   settleMs: 8_000,
   idleMs: 15_000,
   watchers: 10_000,
@@ -48,7 +48,7 @@ export const quick: Extent = {
   loadS: 1,
   warmUpS: 1,
   starts: 1,
-  commands: 2,
+  commands: 3,
   settleMs: 1_000,
   idleMs: 2_000,
   watchers: 500,
