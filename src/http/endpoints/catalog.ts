@@ -11,14 +11,9 @@ import { type Answer, HttpError, json, jsonBody } from '../answer.ts';
 import type { Api } from '../api.ts';
 import { deregisterBody, registerBody } from '../json/catalog-body.ts';
 import { decodeBody } from '../json/decode.ts';
-import {
-  ListEncoder,
-  MapEncoder,
-  nodeServiceListBody,
-  nodeServicesBody,
-  nodeView,
-  serviceNodeView,
-} from '../json/record-view.ts';
+import { ListEncoder, MapEncoder } from '../json/encoders.ts';
+import { nodeServiceListBody, nodeServicesBody } from '../json/nested-lists.ts';
+import { nodeView, serviceNodeView } from '../json/record-view.ts';
 import {
   cacheHeaders,
   metaHeaders,

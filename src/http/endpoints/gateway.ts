@@ -2,7 +2,7 @@
 import type { GatewayService, QueryMeta, ServiceInfo } from '../../model/index.ts';
 import { type Answer, HttpError, json, jsonBody } from '../answer.ts';
 import type { Api } from '../api.ts';
-import { ServiceLineEncoder } from '../json/record-view.ts';
+import { ServiceLineEncoder } from '../json/nested-lists.ts';
 import { metaHeaders, parseReadOptions, readSignal, readWithMeta } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import type { Endpoint } from '../routes.ts';

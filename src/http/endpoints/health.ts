@@ -3,7 +3,8 @@ import type { CheckServiceNode } from '../../model/index.ts';
 import { type Clock, inTurns, selecting } from '../../ports/index.ts';
 import { type Answer, HttpError, jsonBody } from '../answer.ts';
 import type { Api } from '../api.ts';
-import { checkServiceNodeView, checkView, ListEncoder } from '../json/record-view.ts';
+import { ListEncoder } from '../json/encoders.ts';
+import { checkServiceNodeView, checkView } from '../json/record-view.ts';
 import {
   metaHeaders,
   parseBool,

@@ -11,7 +11,7 @@ import {
 import { type Answer, badRequest, HttpError, json, jsonBody, text } from '../answer.ts';
 import type { Api } from '../api.ts';
 import { DecodeError, decodeBody, ignored, int, map, string, struct } from '../json/decode.ts';
-import { ListEncoder } from '../json/record-view.ts';
+import { ListEncoder } from '../json/encoders.ts';
 import { metaHeaders, parseReadOptions, parseTarget, readSignal, readWithMeta } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import type { Endpoint } from '../routes.ts';

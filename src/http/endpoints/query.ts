@@ -16,7 +16,8 @@ import {
 import { type Answer, empty, HttpError, json, jsonBody, text } from '../answer.ts';
 import type { Api } from '../api.ts';
 import { bool, decodeBody, ignored, int, list, map, string, struct } from '../json/decode.ts';
-import { checkView, ListEncoder, nodeView, serviceView } from '../json/record-view.ts';
+import { ListEncoder } from '../json/encoders.ts';
+import { checkView, nodeView, serviceView } from '../json/record-view.ts';
 import {
   FailedRead,
   metaHeaders,

@@ -9,7 +9,7 @@ import {
 import { type Answer, HttpError, json, jsonBody } from '../answer.ts';
 import type { Api } from '../api.ts';
 import { type Decode, decodeBody, durationNs, list, string, struct, uint } from '../json/decode.ts';
-import { ListEncoder } from '../json/record-view.ts';
+import { ListEncoder } from '../json/encoders.ts';
 import {
   metaHeaders,
   parseReadOptions,

@@ -17,7 +17,7 @@ import { authorize } from '../agent-acl.ts';
 import type { RegistratorDoor } from '../agent-door.ts';
 import { type Answer, type Body, jsonBody } from '../answer.ts';
 import type { Api } from '../api.ts';
-import { listsBody } from '../json/record-view.ts';
+import { listsBody } from '../json/nested-lists.ts';
 import { metaHeaders, parseReadOptions, readSignal, type ReadOptions } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import type { Endpoint } from '../routes.ts';

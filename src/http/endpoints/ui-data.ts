@@ -2,7 +2,7 @@
 import type { QueryMeta } from '../../model/index.ts';
 import { type Answer, empty, jsonBody } from '../answer.ts';
 import type { Api } from '../api.ts';
-import { NodeDumpEncoder, nodeInfoBody } from '../json/record-view.ts';
+import { NodeDumpEncoder, nodeInfoBody } from '../json/nested-lists.ts';
 import { metaHeaders, parseReadOptions, readSignal, readWithMeta, type ReadOptions } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import type { Endpoint } from '../routes.ts';

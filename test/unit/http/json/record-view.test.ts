@@ -4,18 +4,15 @@ import { describe, expect, test } from 'vitest';
 import { serviceRecord } from '../../../../src/agent/definitions.ts';
 import { encodeGoJson } from '../../../../src/codec/index.ts';
 import type { Body } from '../../../../src/http/answer.ts';
+import { ListEncoder, MapEncoder } from '../../../../src/http/json/encoders.ts';
 import {
-  ListEncoder,
-  MapEncoder,
   NodeDumpEncoder,
   nodeInfoBody,
-  nodeInfoView,
   nodeServiceListBody,
   nodeServicesBody,
-  nodeView,
   ServiceLineEncoder,
-  serviceView,
-} from '../../../../src/http/json/record-view.ts';
+} from '../../../../src/http/json/nested-lists.ts';
+import { nodeInfoView, nodeView, serviceView } from '../../../../src/http/json/record-view.ts';
 import { VirtualClock } from '../../../../src/sim/virtual-clock.ts';
 import { BusyClock } from '../../../helpers/busy-clock.ts';
 import type { Node, NodeInfo, NodeService } from '../../../../src/model/index.ts';

@@ -1,0 +1,118 @@
+/** Bodies of records that have long lists in them: a node with its services, the agent with its definitions. */
+import { numberOfName } from '../../lib/index.ts';
+import type { HealthCheck, Node, NodeInfo, NodeService } from '../../model/index.ts';
+import type { AgentSelf } from '../agent-door.ts';
+import type { Body } from '../answer.ts';
+import { ListEncoder } from './encoders.ts';
+import {
+  fieldPieces,
+  gaps,
+  listPieces,
+  type Long,
+  mapPieces,
+  type NamedRecords,
+  textPieces,
+  Texts,
+  withEnd,
+} from './pieces.ts';
+import { checkView, memberView, nodeInfoView, nodeView, serviceView } from './record-view.ts';
+import { type BodyPlan, joinPieces, joinPiecesFor } from './sliced-body.ts';
+
+const lines = new Texts<object>((line) => line, {
+  numberOf: ({ Name, Node = '' }: { readonly Name?: string; readonly Node?: string }) => numberOfName(Name ?? Node),
+});
+
+/** An object of long lists, whose lines are shown as they are. */
+export function listsBody(lists: Readonly<Record<string, readonly object[]>>, plan: BodyPlan): Body | Promise<Body> {
+  const fields = Object.entries(lists).map(([name, list]): [string, Long] => [
+    name,
+    (inner, depth) => listPieces(list, lines, inner, depth),
+  ]);
+  return joinPieces(withEnd(fieldPieces(Object.fromEntries(fields), plan, 0), plan), plan.clock);
+}
+
+const definitions = new Texts<object>((definition) => definition, { areKept: false });
+
+/** The agent about itself: thousands of definitions may stand in its configuration. */
+export function agentSelfBody(self: AgentSelf, plan: BodyPlan): Body | Promise<Body> {
+  const inPieces = ([name, value]: [string, unknown]): [string, unknown] => {
+    if (name !== 'Services' && name !== 'Checks') return [name, value];
+    const list: Long = (layout, depth) => listPieces(value as readonly object[], definitions, layout, depth);
+    return [name, list];
+  };
+  const DebugConfig: Long = (layout, depth) =>
+    fieldPieces(Object.fromEntries(Object.entries(self.DebugConfig).map(inPieces)), layout, depth);
+  return joinPiecesFor(
+    plan,
+    withEnd(fieldPieces({ ...self, DebugConfig, Member: memberView(self.Member) }, plan, 0), plan),
+  );
+}
+
+/** A line with more names is encoded one by one. */
+const namesOfShortLine = 1000;
+
+interface LineWithNames {
+  readonly Name: string;
+  readonly Nodes: readonly string[] | null;
+}
+
+/** Lines about services, with the names of all nodes that have them. */
+export class ServiceLineEncoder extends ListEncoder<LineWithNames> {
+  constructor() {
+    super((line) => line, {
+      numberOf: ({ Name }) => numberOfName(Name),
+      longView: (line) => {
+        const { Nodes } = line;
+        if (Nodes === null || Nodes.length <= namesOfShortLine) return null;
+        const names: Long = (layout, depth) => textPieces(Nodes, (name) => name, gaps(layout, depth));
+        return { ...line, Nodes: names };
+      },
+    });
+  }
+}
+
+const services = new Texts(serviceView);
+/** In a dump of nodes null and [] stay what they are, as nowhere else. */
+const dumpedServices = new Texts<NodeService>((service) => ({ ...serviceView(service), Tags: service.Tags }));
+const dumpedChecks = new Texts<HealthCheck>((check) => ({ ...checkView(check), ServiceTags: check.ServiceTags }));
+
+/** A node with more services and checks is encoded piece by piece, its parts being remembered, not the whole. */
+const recordsOfShortNode = 50;
+
+/** Nodes with everything on them. */
+export class NodeDumpEncoder extends ListEncoder<NodeInfo> {
+  constructor() {
+    super(nodeInfoView, {
+      numberOf: ({ Node }) => numberOfName(Node),
+      longView: (node) => (node.Services.length + node.Checks.length <= recordsOfShortNode ? null : longNodeInfo(node)),
+    });
+  }
+}
+
+function longNodeInfo(node: NodeInfo): Readonly<Record<string, unknown>> {
+  const Services: Long = (layout, depth) => listPieces(node.Services, dumpedServices, layout, depth);
+  const Checks: Long = (layout, depth) => listPieces(node.Checks, dumpedChecks, layout, depth);
+  return { ...nodeInfoView({ ...node, Services: [], Checks: [] }), Services, Checks };
+}
+
+/** One node with everything on it. */
+export function nodeInfoBody(node: NodeInfo, plan: BodyPlan): Body | Promise<Body> {
+  return joinPiecesFor(plan, withEnd(fieldPieces(longNodeInfo(node), plan, 0), plan));
+}
+
+/** A node and its services, by ID and in the order of those. */
+export function nodeServicesBody(node: Node, byId: NamedRecords<NodeService>, plan: BodyPlan): Body | Promise<Body> {
+  const Services: Long = (inner, depth) => mapPieces(byId, services, inner, depth);
+  return joinPiecesFor(plan, withEnd(fieldPieces({ Node: nodeView(node), Services }, plan, 0), plan));
+}
+
+/** A node and the list of its services. */
+export function nodeServiceListBody(
+  node: Node | null,
+  list: readonly NodeService[] | null,
+  plan: BodyPlan,
+): Body | Promise<Body> {
+  const Services: Long | null = list === null ? null : (inner, depth) => listPieces(list, services, inner, depth);
+  const fields = { Node: node === null ? null : nodeView(node), Services };
+  return joinPiecesFor(plan, withEnd(fieldPieces(fields, plan, 0), plan));
+}
