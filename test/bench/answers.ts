@@ -23,6 +23,7 @@ const quickRecords = 3_000;
 const promisedTurnMs = 20;
 /** Operations in a transaction: as many as servers take. */
 const operationsMax = 64;
+const tokensOfTeam = 10;
 const port = 22_200;
 const portsEach = 10;
 /** Work that an answer leaves behind, as a body that is compressed for the next one, ends meanwhile (ms). */
@@ -123,11 +124,14 @@ class Watched {
 
 type Measure = (context: Context, folder: string, records: number, findings: Finding[]) => Promise<void>;
 
-export const measureAgentAnswers = (context: Context): Promise<Section> => measured(context, 'an agent', measureAgent);
+export const measureAgentAnswers = (context: Context): Promise<Section> =>
+  measured(context, 'an agent', 'services', measureAgent);
 export const measureCatalogAnswers = (context: Context): Promise<Section> =>
-  measured(context, 'a catalog', measureCatalog);
+  measured(context, 'a catalog', 'services', measureCatalog);
+export const measureAclAnswers = (context: Context): Promise<Section> =>
+  measured(context, 'a server', 'tokens', measureAcls);
 
-async function measured(context: Context, of: string, measure: Measure): Promise<Section> {
+async function measured(context: Context, of: string, kind: string, measure: Measure): Promise<Section> {
   const records = context.quick ? quickRecords : recordsOfMany;
   const folder = mkdtempSync(join(tmpdir(), 'portolan-answers-'));
   const findings: Finding[] = [];
@@ -137,7 +141,7 @@ async function measured(context: Context, of: string, measure: Measure): Promise
     rmSync(folder, { recursive: true, force: true });
   }
   return {
-    title: `Answers of ${of} with ${records} services`,
+    title: `Answers of ${of} with ${records} ${kind}`,
     method: `Each is asked twice, the second time after a change; the longer one counts. The turn is the processor time of the longest one of the event loop, without collecting garbage, which stands beside it: V8 collects by itself, whatever asks for memory. The wait is that of a small question on another connection, on the clock.`,
     columns: ['ms', 'turn', 'limit', 'garbage', 'others wait', 'answer takes'],
     rows: findings.map(({ subject, question, turnMs, collectionMs, othersMs, tookMs }): Row => ({
@@ -283,6 +287,7 @@ async function measureCatalog(context: Context, folder: string, records: number,
       );
       return leader.agent.put('/v1/txn', operations.flat());
     });
+    await leader.agent.post('/v1/query', { Name: 'web', Service: { Service: 'web' } });
     const filter = (expression: string): string => `filter=${encodeURIComponent(expression)}`;
     const questionsOf = (to: Watched): Record<string, () => Promise<void>> => {
       const ask = (path: string, token?: string) => (): Promise<void> => to.get(path, token);
@@ -314,6 +319,7 @@ async function measureCatalog(context: Context, folder: string, records: number,
         'internal/ui/nodes, half token': ask('/v1/internal/ui/nodes', half),
         'internal/ui/summary': ask('/v1/internal/ui/summary'),
         snapshot: ask('/v1/snapshot'),
+        'query/execute': ask('/v1/query/web/execute'),
         'DNS A': () => to.dns('web.service.consul', 'A'),
         'DNS SRV': () => to.dns('web.service.consul', 'SRV'),
       };
@@ -323,6 +329,41 @@ async function measureCatalog(context: Context, folder: string, records: number,
     await askAll(follower, questionsOf(follower), change, findings);
   } finally {
     await Promise.all(all.map(({ agent }) => agent.stop()));
+  }
+}
+
+/** As many tokens, and a tenth as many policies, roles, config entries, intentions and sessions. */
+async function measureAcls(context: Context, folder: string, records: number, findings: Finding[]): Promise<void> {
+  progress(`a server with ${records} tokens`);
+  const to = new Watched(context, 'server', folder, { port, servers: 1, args: [`-hcl=${acl}`] });
+  const put = (path: string, body: object): Promise<unknown> => to.agent.put(`/v1/${path}?token=${master}`, body);
+  const team = async (at: number): Promise<void> => {
+    const Name = `team-${at}`;
+    await put('acl/policy', { Name, Rules: `key_prefix "${Name}/" { policy = "write" }` });
+    await put('acl/role', { Name, Policies: [{ Name }] });
+    await put('config', { Kind: 'service-defaults', Name, Protocol: 'http' });
+    await to.agent.post('/v1/connect/intentions', { SourceName: 'web', DestinationName: Name, Action: 'allow' });
+    await put('session/create', { Name });
+    for (let made = 0; made < tokensOfTeam; made++) await put('acl/token', { Policies: [{ Name }] });
+  };
+  const lists = [
+    'acl/tokens',
+    'acl/list',
+    'acl/policies',
+    'acl/roles',
+    'config/service-defaults',
+    'config/service-intentions',
+    'connect/intentions',
+    'session/list',
+  ];
+  try {
+    await to.agent.started();
+    await halfToken(to);
+    await inParallel(records / tokensOfTeam, team);
+    const questions = Object.fromEntries(lists.map((path) => [path, () => to.get(`/v1/${path}`)]));
+    await askAll(to, questions, (at) => team(records + at), findings);
+  } finally {
+    await to.agent.stop();
   }
 }
 

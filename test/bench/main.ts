@@ -2,14 +2,14 @@
  * `npm run bench`: Portolan beside Consul, in ten minutes; writes results/consul.md and its picture.
  * `-- --node PATH` runs the agent with another Node.js, also several beside each other; `--quick` says in two minutes whether it works;
  * `--former PATH` puts the `dist/portolan.js` of an earlier build beside them;
- * `--only registration,memory,churn,start,agent-answers,catalog-answers,peer` measures other things; `--record NAME` names the report.
+ * `--only registration,memory,churn,start,agent-answers,catalog-answers,acl-answers,peer` measures other things; `--record NAME` names the report.
  */
 import { existsSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { engineSkipReason } from '../engine/support/dockerd.ts';
-import { measureAgentAnswers, measureCatalogAnswers } from './answers.ts';
+import { measureAclAnswers, measureAgentAnswers, measureCatalogAnswers } from './answers.ts';
 import { measureChurn } from './churn.ts';
 import { measureMemory } from './memory.ts';
 import { measurePeer } from './peer/main.ts';
@@ -30,6 +30,7 @@ const measurements: Readonly<Record<string, Measurement>> = {
   start: { measure: measureStart, needsEngine: false },
   'agent-answers': { measure: measureAgentAnswers, needsEngine: false },
   'catalog-answers': { measure: measureCatalogAnswers, needsEngine: false },
+  'acl-answers': { measure: measureAclAnswers, needsEngine: false },
   peer: { measure: measurePeer, needsEngine: false },
 };
 

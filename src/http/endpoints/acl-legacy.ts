@@ -5,6 +5,7 @@ import type { Api } from '../api.ts';
 import { legacyBody } from '../json/acl-body.ts';
 import { legacyView } from '../json/acl-view.ts';
 import { decodeBody } from '../json/decode.ts';
+import { jsonList } from '../json/encoders.ts';
 import { parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import type { Endpoint } from '../routes.ts';
@@ -44,7 +45,7 @@ export function legacyAclEndpoints(api: Api): readonly Endpoint[] {
       methods: {
         GET: async (request) => {
           const { reply, headers } = await read(api, request, 'ACL.Get', { ACL: id(request) });
-          return json(request, reply.ACLs.map(legacyView), headers);
+          return jsonList(request, reply.ACLs, legacyView, headers);
         },
       },
     },
@@ -64,7 +65,7 @@ export function legacyAclEndpoints(api: Api): readonly Endpoint[] {
       methods: {
         GET: async (request) => {
           const { reply, headers } = await read(api, request, 'ACL.List', {});
-          return json(request, reply.ACLs.map(legacyView), headers);
+          return jsonList(request, reply.ACLs, legacyView, headers);
         },
       },
     },

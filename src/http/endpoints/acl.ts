@@ -29,6 +29,7 @@ import {
   tokenView,
 } from '../json/acl-view.ts';
 import { type Decode, decodeBody, DecodeError, list, map, string, struct } from '../json/decode.ts';
+import { jsonList } from '../json/encoders.ts';
 import { parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import type { Endpoint, Handler } from '../routes.ts';
@@ -84,7 +85,7 @@ export function aclEndpoints(api: Api): readonly Endpoint[] {
             Role: request.query.get('role'),
             AuthMethod: request.query.get('authmethod'),
           });
-          return json(request, reply.Tokens.map(tokenStubView), headers);
+          return jsonList(request, reply.Tokens, tokenStubView, headers);
         },
       },
     },
@@ -214,7 +215,7 @@ function policyEndpoints(api: Api): readonly Endpoint[] {
       methods: {
         GET: async (request) => {
           const { reply, headers } = await read(api, request, 'ACL.PolicyList', {});
-          return json(request, reply.Policies.map(policyStubView), headers);
+          return jsonList(request, reply.Policies, policyStubView, headers);
         },
       },
     },
@@ -255,7 +256,7 @@ function roleEndpoints(api: Api): readonly Endpoint[] {
       methods: {
         GET: async (request) => {
           const { reply, headers } = await read(api, request, 'ACL.RoleList', { Policy: request.query.get('policy') });
-          return json(request, reply.Roles.map(roleView), headers);
+          return jsonList(request, reply.Roles, roleView, headers);
         },
       },
     },
@@ -294,7 +295,7 @@ function authMethodEndpoints(api: Api): readonly Endpoint[] {
       methods: {
         GET: async (request) => {
           const { reply, headers } = await read(api, request, 'ACL.AuthMethodList', {});
-          return json(request, reply.AuthMethods.map(authMethodStubView), headers);
+          return jsonList(request, reply.AuthMethods, authMethodStubView, headers);
         },
       },
     },
@@ -333,7 +334,7 @@ function bindingRuleEndpoints(api: Api): readonly Endpoint[] {
         GET: async (request) => {
           const AuthMethod = request.query.get('authmethod');
           const { reply, headers } = await read(api, request, 'ACL.BindingRuleList', { AuthMethod });
-          return json(request, reply.BindingRules.map(bindingRuleView), headers);
+          return jsonList(request, reply.BindingRules, bindingRuleView, headers);
         },
       },
     },

@@ -23,7 +23,7 @@ import type { LocalRecords } from '../agent-door.ts';
 import type { Api } from '../api.ts';
 import { decodeBody, string, struct } from '../json/decode.ts';
 import { checkDefinitionBody, serviceDefinitionBody } from '../json/definition-body.ts';
-import { MapEncoder } from '../json/encoders.ts';
+import { jsonList, MapEncoder } from '../json/encoders.ts';
 import { agentSelfBody } from '../json/nested-lists.ts';
 import { agentServiceView, checkView, memberView } from '../json/record-view.ts';
 import { parseBool, parseIndex, parseWaitMs } from '../read-options.ts';
@@ -106,10 +106,8 @@ async function listMembers(api: Api, request: ApiRequest): Promise<Answer> {
   if (wan && !isServer) return json(request, null);
   const authorizer = await authorize(api, request);
   const members = api.agent.members({ wan });
-  return json(
-    request,
-    members.filter(({ Name }) => authorizer === null || authorizer.may('node:read', Name)).map(memberView),
-  );
+  const seen = members.filter(({ Name }) => authorizer === null || authorizer.may('node:read', Name));
+  return jsonList(request, seen, memberView);
 }
 
 function metrics(api: Api, request: ApiRequest): Answer {

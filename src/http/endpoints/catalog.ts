@@ -7,6 +7,7 @@ import type {
   RegisterRequest,
   ServiceSpecificRequest,
 } from '../../model/index.ts';
+import { inTurns, mapping } from '../../ports/index.ts';
 import { type Answer, HttpError, json, jsonBody } from '../answer.ts';
 import type { Api } from '../api.ts';
 import { deregisterBody, registerBody } from '../json/catalog-body.ts';
@@ -89,7 +90,7 @@ async function listNodes(api: Api, request: ApiRequest): Promise<Answer> {
     api.caller.call('Catalog.ListNodes', { ...query, ...filters }, signal),
   );
   const far = wanAddresses(api, options.query.Datacenter);
-  const shown = far === null ? reply.Nodes : reply.Nodes.map(far.node);
+  const shown = far === null ? reply.Nodes : await inTurns(request.clock, mapping(reply.Nodes, far.node));
   return jsonBody(nodes.body(shown, request), metaHeaders(reply, consistency));
 }
 
@@ -121,7 +122,7 @@ async function listServiceNodes(api: Api, request: ApiRequest, connect: boolean)
     signal,
   );
   const far = wanAddresses(api, options.query.Datacenter);
-  const shown = far === null ? reply.ServiceNodes : reply.ServiceNodes.map(far.row);
+  const shown = far === null ? reply.ServiceNodes : await inTurns(request.clock, mapping(reply.ServiceNodes, far.row));
   return jsonBody(serviceNodes.body(shown, request), [...metaHeaders(reply, consistency), ...headers]);
 }
 

@@ -12,6 +12,7 @@ import {
 import { type Answer, badRequest, type Header, HttpError, json, text } from '../answer.ts';
 import type { Api } from '../api.ts';
 import { ConfigEntryError, configEntryView, decodeConfigEntry } from '../json/config-entry.ts';
+import { jsonList } from '../json/encoders.ts';
 import { metaHeaders, parseReadOptions, parseTarget, readSignal } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import type { Endpoint } from '../routes.ts';
@@ -71,7 +72,7 @@ async function read(api: Api, request: ApiRequest): Promise<Answer> {
   }
   if (Name === undefined) {
     const reply = await api.caller.call('ConfigEntry.List', { ...options.query, Kind }, signal);
-    return json(request, reply.Entries.map(configEntryView), metaHeaders(reply, null));
+    return jsonList(request, reply.Entries, configEntryView, metaHeaders(reply, null));
   }
   const reply = await api.caller.call('ConfigEntry.Get', { ...options.query, Kind, Name }, signal);
   const view = reply.Entry === null ? undefined : configEntryView(reply.Entry);

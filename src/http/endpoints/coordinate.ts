@@ -3,6 +3,7 @@ import type { Coordinate, NodeCoordinate } from '../../model/index.ts';
 import { type Answer, empty, HttpError, json } from '../answer.ts';
 import type { Api } from '../api.ts';
 import { type Decode, decodeBody, DecodeError, list, string, struct } from '../json/decode.ts';
+import { jsonList } from '../json/encoders.ts';
 import { metaHeaders, parseReadOptions, parseTarget, readSignal, readWithMeta } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import type { Endpoint, Handler } from '../routes.ts';
@@ -68,7 +69,7 @@ async function nodes(api: Api, request: ApiRequest): Promise<Answer> {
   const { reply } = await readWithMeta(options, (query) =>
     api.caller.call('Coordinate.ListNodes', query, readSignal(request, options)),
   );
-  return json(request, ofSegment(request, reply.Coordinates).map(entryView), metaHeaders(reply, null));
+  return jsonList(request, ofSegment(request, reply.Coordinates), entryView, metaHeaders(reply, null));
 }
 
 async function node(api: Api, request: ApiRequest): Promise<Answer> {

@@ -1,6 +1,6 @@
 /** `/v1/health/`: checks, and instances with their checks. */
 import type { CheckServiceNode } from '../../model/index.ts';
-import { type Clock, inTurns, selecting } from '../../ports/index.ts';
+import { type Clock, inTurns, mapping, selecting } from '../../ports/index.ts';
 import { type Answer, HttpError, jsonBody } from '../answer.ts';
 import type { Api } from '../api.ts';
 import { ListEncoder } from '../json/encoders.ts';
@@ -89,7 +89,7 @@ async function serviceNodes(
   );
   const wanted = passing ? await passingOnly(api.clock, reply.Nodes) : reply.Nodes;
   const far = wanAddresses(api, options.query.Datacenter);
-  const shown = far === null ? wanted : wanted.map(far.entry);
+  const shown = far === null ? wanted : await inTurns(request.clock, mapping(wanted, far.entry));
   return jsonBody(entries.body(shown, request), [...metaHeaders(reply, consistency), ...headers]);
 }
 

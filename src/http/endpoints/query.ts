@@ -13,10 +13,13 @@ import {
   type QueryTemplate,
   type ServiceQuery,
 } from '../../model/index.ts';
+import { inTurns, mapping } from '../../ports/index.ts';
 import { type Answer, empty, HttpError, json, jsonBody, text } from '../answer.ts';
 import type { Api } from '../api.ts';
 import { bool, decodeBody, ignored, int, list, map, string, struct } from '../json/decode.ts';
 import { ListEncoder } from '../json/encoders.ts';
+import { fieldsBody } from '../json/nested-lists.ts';
+import { unkeptList } from '../json/pieces.ts';
 import { checkView, nodeView, serviceView } from '../json/record-view.ts';
 import {
   FailedRead,
@@ -200,8 +203,12 @@ async function execute(api: Api, request: ApiRequest, idOrName: string): Promise
     readPerhapsCached(api, options, 'PreparedQuery.Execute', (query) => ({ ...query, ...wanted })),
   );
   const far = wanAddresses(api, reply.Datacenter);
-  const shown = far === null ? reply : { ...reply, Nodes: reply.Nodes.map(far.entry) };
-  return json(request, resultView(shown, consistency), [...metaHeaders(reply, consistency), ...headers]);
+  const shown =
+    far === null ? reply : { ...reply, Nodes: await inTurns(request.clock, mapping(reply.Nodes, far.entry)) };
+  return jsonBody(fieldsBody(resultView(shown, consistency), request), [
+    ...metaHeaders(reply, consistency),
+    ...headers,
+  ]);
 }
 
 async function explain(api: Api, request: ApiRequest, idOrName: string): Promise<Answer> {
@@ -214,10 +221,13 @@ async function explain(api: Api, request: ApiRequest, idOrName: string): Promise
   return json(request, view, metaHeaders(reply, consistency));
 }
 
-function resultView(reply: PreparedQueryExecuteReply, consistency: ReadOptions['consistency']): unknown {
+function resultView(
+  reply: PreparedQueryExecuteReply,
+  consistency: ReadOptions['consistency'],
+): Record<string, unknown> {
   return {
     Service: reply.Service,
-    Nodes: reply.Nodes.map(resultNodeView),
+    Nodes: unkeptList(reply.Nodes, resultNodeView),
     DNS: { TTL: reply.DNS.TTL },
     Datacenter: reply.Datacenter,
     Failovers: reply.Failovers,

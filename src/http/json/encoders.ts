@@ -2,8 +2,8 @@
  * Bodies of lists. Records are immutable, so the text of each, and of whole lists of them, is made once and kept beside
  * it: an unchanged answer costs one write.
  */
-import type { Body } from '../answer.ts';
-import { gaps, listPieces, mapPieces, type NamedRecords, textPieces, Texts, withEnd } from './pieces.ts';
+import { type Answer, type Body, type Header, jsonBody } from '../answer.ts';
+import { gaps, listPieces, mapPieces, type NamedRecords, textPieces, Texts, unkeptList, withEnd } from './pieces.ts';
 import { type BodyPlan, joinPieces, joinPiecesFor } from './sliced-body.ts';
 
 /**
@@ -81,4 +81,14 @@ export class MapEncoder<T extends object> extends BodyEncoder<NamedRecords<T>> {
   bodyOf(records: NamedRecords<T>, plan: BodyPlan, keep: (record: T) => boolean): Body | Promise<Body> {
     return joinPiecesFor(plan, withEnd(mapPieces(records, this.#texts, plan, 0, keep), plan));
   }
+}
+
+/** Answers with a list that is made for this answer or seldom asked for: in turns, and nothing of it is kept. */
+export function jsonList<T extends object>(
+  plan: BodyPlan,
+  list: readonly T[],
+  view: (record: T) => unknown,
+  headers: readonly Header[] = [],
+): Answer | Promise<Answer> {
+  return jsonBody(joinPiecesFor(plan, withEnd(unkeptList(list, view)(plan, 0), plan)), headers);
 }

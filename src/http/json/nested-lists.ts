@@ -13,10 +13,16 @@ import {
   type NamedRecords,
   textPieces,
   Texts,
+  unkeptList,
   withEnd,
 } from './pieces.ts';
 import { checkView, memberView, nodeInfoView, nodeView, serviceView } from './record-view.ts';
 import { type BodyPlan, joinPieces, joinPiecesFor } from './sliced-body.ts';
+
+/** An object of which some fields are {@link Long}, for the one who asks alone. */
+export function fieldsBody(fields: Readonly<Record<string, unknown>>, plan: BodyPlan): Body | Promise<Body> {
+  return joinPiecesFor(plan, withEnd(fieldPieces(fields, plan, 0), plan));
+}
 
 const lines = new Texts<object>((line) => line, {
   numberOf: ({ Name, Node = '' }: { readonly Name?: string; readonly Node?: string }) => numberOfName(Name ?? Node),
@@ -31,21 +37,15 @@ export function listsBody(lists: Readonly<Record<string, readonly object[]>>, pl
   return joinPieces(withEnd(fieldPieces(Object.fromEntries(fields), plan, 0), plan), plan.clock);
 }
 
-const definitions = new Texts<object>((definition) => definition, { areKept: false });
-
 /** The agent about itself: thousands of definitions may stand in its configuration. */
 export function agentSelfBody(self: AgentSelf, plan: BodyPlan): Body | Promise<Body> {
   const inPieces = ([name, value]: [string, unknown]): [string, unknown] => {
     if (name !== 'Services' && name !== 'Checks') return [name, value];
-    const list: Long = (layout, depth) => listPieces(value as readonly object[], definitions, layout, depth);
-    return [name, list];
+    return [name, unkeptList(value as readonly object[], (definition) => definition)];
   };
   const DebugConfig: Long = (layout, depth) =>
     fieldPieces(Object.fromEntries(Object.entries(self.DebugConfig).map(inPieces)), layout, depth);
-  return joinPiecesFor(
-    plan,
-    withEnd(fieldPieces({ ...self, DebugConfig, Member: memberView(self.Member) }, plan, 0), plan),
-  );
+  return fieldsBody({ ...self, DebugConfig, Member: memberView(self.Member) }, plan);
 }
 
 /** A line with more names is encoded one by one. */
@@ -97,13 +97,13 @@ function longNodeInfo(node: NodeInfo): Readonly<Record<string, unknown>> {
 
 /** One node with everything on it. */
 export function nodeInfoBody(node: NodeInfo, plan: BodyPlan): Body | Promise<Body> {
-  return joinPiecesFor(plan, withEnd(fieldPieces(longNodeInfo(node), plan, 0), plan));
+  return fieldsBody(longNodeInfo(node), plan);
 }
 
 /** A node and its services, by ID and in the order of those. */
 export function nodeServicesBody(node: Node, byId: NamedRecords<NodeService>, plan: BodyPlan): Body | Promise<Body> {
   const Services: Long = (inner, depth) => mapPieces(byId, services, inner, depth);
-  return joinPiecesFor(plan, withEnd(fieldPieces({ Node: nodeView(node), Services }, plan, 0), plan));
+  return fieldsBody({ Node: nodeView(node), Services }, plan);
 }
 
 /** A node and the list of its services. */
@@ -114,5 +114,5 @@ export function nodeServiceListBody(
 ): Body | Promise<Body> {
   const Services: Long | null = list === null ? null : (inner, depth) => listPieces(list, services, inner, depth);
   const fields = { Node: node === null ? null : nodeView(node), Services };
-  return joinPiecesFor(plan, withEnd(fieldPieces(fields, plan, 0), plan));
+  return fieldsBody(fields, plan);
 }

@@ -99,6 +99,12 @@ export function* listPieces<T extends object>(
   yield before.startsWith('[') ? '[]' : `${outer}]`;
 }
 
+/** A list of which nothing is kept. */
+export function unkeptList<T extends object>(list: Iterable<T>, view: (record: T) => unknown): Long {
+  const texts = new Texts(view, { areKept: false });
+  return (layout, depth) => listPieces(list, texts, layout, depth);
+}
+
 export function* mapPieces<T extends object>(
   records: NamedRecords<T>,
   texts: Texts<T>,

@@ -10,6 +10,7 @@ import {
   globalManagementPolicyId,
   type LegacyACL,
 } from '../../model/index.ts';
+import { inTurns, mapping, selecting } from '../../ports/index.ts';
 import { aclTokenHash, isLegacyToken } from '../../state/index.ts';
 import { type Handlers, queryMeta, requireDatacenter } from '../endpoint.ts';
 import type { AclEndpoint } from './endpoint.ts';
@@ -17,7 +18,7 @@ import { parseRules } from './rules.ts';
 import { now } from './tokens.ts';
 
 export function legacyHandlers(endpoint: AclEndpoint): Handlers<'ACL.Apply' | 'ACL.Get' | 'ACL.List'> {
-  const { store, log, queries, random, resolver } = endpoint;
+  const { store, log, queries, random, resolver, clock } = endpoint;
   return {
     'ACL.Apply': async (request) => {
       requireDatacenter(endpoint, request);
@@ -55,19 +56,19 @@ export function legacyHandlers(endpoint: AclEndpoint): Handlers<'ACL.Apply' | 'A
         signal,
       );
     },
-    'ACL.List': (request, signal) => {
+    'ACL.List': async (request, signal) => {
       requireDatacenter(endpoint, request);
-      return queries.run(
+      const { tokens, ...meta } = await queries.run(
         request,
         (watch) => {
           const { index, result } = store.acl.tokens(watch);
-          const ACLs = [...result]
-            .filter((token) => !token.Local && token.Type !== '' && !resolver.isExpired(token))
-            .map(legacyOf);
-          return { ...queryMeta(endpoint, index), ACLs };
+          return { ...queryMeta(endpoint, index), tokens: result };
         },
         signal,
       );
+      const isListed = (token: ACLToken): boolean => !token.Local && token.Type !== '' && !resolver.isExpired(token);
+      const listed = await inTurns(clock, selecting(tokens, isListed));
+      return { ...meta, ACLs: await inTurns(clock, mapping(listed, legacyOf)) };
     },
   };
 }

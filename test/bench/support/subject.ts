@@ -178,6 +178,10 @@ export class RunningSubject {
     return json<T>(this.target, 'PUT', path, body);
   }
 
+  post<T>(path: string, body: unknown): Promise<T> {
+    return json<T>(this.target, 'POST', path, body);
+  }
+
   /** Resident memory now, bytes. */
   residentBytes(): number {
     return Number(/^VmRSS:\s+(\d+) kB/m.exec(readFileSync(`/proc/${this.pid}/status`, 'utf8'))?.[1]) * 1024;

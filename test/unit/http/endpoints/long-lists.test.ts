@@ -1,0 +1,51 @@
+// Lists that are made for one answer let others have their turn, as those of the catalog do.
+import { afterEach, describe, expect, test } from 'vitest';
+import { encodeGoJson } from '../../../../src/codec/index.ts';
+import { type CallName, emptyPolicy, emptyToken } from '../../../../src/model/index.ts';
+import { BusyClock } from '../../../helpers/busy-clock.ts';
+import { service } from '../../state/helpers.ts';
+import { meta, start, stopAll } from '../harness.ts';
+
+afterEach(stopAll);
+
+const names = Array.from({ length: 3_000 }, (_, at) => `name-${at}`);
+const Coord = { Vec: [0.5], Error: 1.5, Adjustment: 0, Height: 0.25 };
+const instance = (Node: string) => ({
+  Node: { Node, TaggedAddresses: null, Meta: null },
+  Service: service({ Service: 'web' }),
+  Checks: [],
+});
+
+const lists: readonly (readonly [path: string, CallName, field: string, record: (name: string) => object])[] = [
+  ['acl/tokens', 'ACL.TokenList', 'Tokens', (Description) => ({ ...emptyToken, Description })],
+  ['acl/policies', 'ACL.PolicyList', 'Policies', (Name) => ({ ...emptyPolicy, Name })],
+  ['acl/roles', 'ACL.RoleList', 'Roles', (Name) => ({ ...emptyToken, Name })],
+  ['acl/binding-rules', 'ACL.BindingRuleList', 'BindingRules', (BindName) => ({ BindName })],
+  ['acl/list', 'ACL.List', 'ACLs', (Name) => ({ Name })],
+  ['config/service-defaults', 'ConfigEntry.List', 'Entries', (Name) => ({ Kind: 'service-defaults', Name })],
+  ['coordinate/nodes', 'Coordinate.ListNodes', 'Coordinates', (Node) => ({ Node, Segment: '', Coord })],
+  ['query/web/execute', 'PreparedQuery.Execute', 'Nodes', instance],
+];
+
+describe.each([false, true])('written in turns, as it would be at once; pretty: %s', (pretty) => {
+  async function expectInTurns(
+    path: string,
+    replies: object,
+    agent: object = { acl: { enabled: true, defaultToken: () => '' } },
+  ): Promise<void> {
+    const clock = new BusyClock();
+    const { get } = await start(replies, {}, agent, [], undefined, undefined, clock);
+    const { status, body } = await get(`/v1/${path}${pretty ? '?pretty' : ''}`);
+    expect(status, body.slice(0, 200)).toBe(200);
+    expect(body.match(/name-\d+/g)).toEqual(names);
+    expect(body).toBe(encodeGoJson(JSON.parse(body), { pretty }));
+    expect(clock.turns).toBeGreaterThan(3);
+  }
+
+  test.each(lists)('%s', (path, method, field, record) =>
+    expectInTurns(path, { [method]: () => ({ ...meta, DNS: { TTL: '' }, [field]: names.map(record) }) }),
+  );
+
+  test('agent/members', () =>
+    expectInTurns('agent/members', {}, { members: () => names.map((Name) => ({ Name, Tags: {} })) }));
+});
