@@ -3,7 +3,7 @@
  * costs. So the first bytes, which any new pipe takes without a wait, go to the descriptor at once; the stream comes for
  * what is more, for a terminal, and when something goes wrong, because it is the one to tell of it.
  */
-import { fstatSync, writeSync } from 'node:fs';
+import { fstatSync, statSync, writeSync } from 'node:fs';
 
 /** What a pipe holds at least (POSIX and Linux: a page), bytes. */
 const pipeBytesMin = 4_096;
@@ -18,7 +18,11 @@ export class StandardOutput {
   constructor(descriptor: number, openStream: () => NodeJS.WriteStream) {
     this.descriptor = descriptor;
     this.#openStream = openStream;
-    if (fstatSync(descriptor).isCharacterDevice()) this.#stream = openStream();
+    const device = fstatSync(descriptor);
+    // Only the stream can tell a terminal from other devices; `> /dev/null` is how probes are written.
+    if (device.isCharacterDevice() && device.rdev !== statSync('/dev/null', { throwIfNoEntry: false })?.rdev) {
+      this.#stream = openStream();
+    }
   }
 
   get isTTY(): boolean {

@@ -69,3 +69,13 @@ test('a reader that has gone is for the stream to tell of', () => {
   closeSync(descriptor);
   expect(streamed).toEqual(['unread']);
 });
+
+test.each([
+  { device: '/dev/null', expected: [] },
+  { device: '/dev/zero', expected: ['short'] },
+])('of all devices only /dev/null is known to be no terminal: $device', ({ device, expected }) => {
+  const descriptor = openSync(device, 'w');
+  new StandardOutput(descriptor, openStream).write('short');
+  closeSync(descriptor);
+  expect(streamed).toEqual(expected);
+});
