@@ -71,6 +71,24 @@ test('takes an answer that ends with its connection', async () => {
   expect(agent.asked).toHaveLength(1);
 });
 
+test.each([
+  { bytes: 300_000, asked: 1, how: 'in many pieces' },
+  { bytes: 2_000_000, asked: 2, how: 'by the HTTP client, as it is too long' },
+])('reads $bytes bytes $how', async ({ bytes, asked }) => {
+  const body = Array.from({ length: bytes / 10 }, (_, at) => String(at).padStart(10)).join('');
+  const agent = await server(`HTTP/1.0 200 OK\r\n\r\n${body}`);
+  const answer = await clientOf(addressOf(agent)).request('GET', '/', { isLone: true });
+  expect(answer.body.toString()).toBe(body);
+  expect(agent.asked).toHaveLength(asked);
+});
+
+test('words a refused connection as ever', async () => {
+  const agent = await server(null);
+  const address = addressOf(agent);
+  await new Promise((resolve) => agent.server.close(resolve));
+  await expect(clientOf(address).request('GET', '/', { isLone: true })).rejects.toThrow('connection refused');
+});
+
 test('leaves an answer in chunks to the HTTP client', async () => {
   const agent = await server('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\n[1]\r\n0\r\n\r\n');
   expect(await clientOf(addressOf(agent)).json('GET', '/', { isLone: true })).toEqual([1]);
