@@ -1,7 +1,7 @@
 // Bundles the program into dist/portolan.js, which is executable, and dist/parts/, from which it loads what it needs:
 // reading and compiling is most of what a start costs. The image needs no node_modules.
 import { copyFile, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
-import { basename } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { existsSync } from 'node:fs';
 import { execFileSync } from 'node:child_process';
@@ -148,7 +148,7 @@ const inParts = (part) => ({
       if (!importer.startsWith(sources) || pluginData?.isResolving) return undefined;
       const found = await resolve(path, { kind, importer, resolveDir, pluginData: { isResolving: true } });
       if (found.external || found.errors.length > 0) return found;
-      return { path: partName(path), namespace: 'part', pluginData: { entry: found.path, isLate } };
+      return { path: partName(path, found.path), namespace: 'part', pluginData: { entry: found.path, isLate } };
     });
     onLoad({ filter: /./, namespace: 'of-node' }, ({ path }) => ({
       contents: asNeeded(`process.getBuiltinModule('${path}')`),
@@ -164,9 +164,10 @@ const inParts = (part) => ({
   },
 });
 
-/** `agent` for `./agent/index.ts`, `grpc-js` for `@grpc/grpc-js`. */
-function partName(path) {
-  return basename(path.replace(/\/index\.ts$/, ''), '.ts');
+/** `agent` for `./agent/index.ts`, `grpc-js` for `@grpc/grpc-js`, `quick-agent` for the file `cli/quick/agent.ts`. */
+function partName(path, file) {
+  const name = basename(path.replace(/\/index\.ts$/, ''), '.ts');
+  return basename(dirname(file)) === 'quick' ? `quick-${name}` : name;
 }
 
 /** Builds the part that begins with the file; gives its name in `dist/parts/`. */

@@ -3,6 +3,7 @@ import { compatibleVersion, portolanRevision, portolanVersion } from '../lib/ind
 import { followLoad } from '../node/heap-policy.ts';
 import { StandardOutput } from '../node/standard-output.ts';
 import { processTerminal } from '../node/terminal.ts';
+import type { Command } from './command.ts';
 import { runCli } from './run.ts';
 
 /** 128 + SIGPIPE, what a shell shows for programs that let the signal end them. */
@@ -28,7 +29,14 @@ function endWithReader(stream: NodeJS.WriteStream): NodeJS.WriteStream {
  * Runs the command line of the process and ends with its exit code.
  * @param keepCompiled keeps the code that was compiled for the next start.
  */
-export async function runProcess(keepCompiled: () => void): Promise<void> {
+export type RunProcess = (keepCompiled: () => void) => Promise<void>;
+
+/** @param commandsAtHand are found without loading the table. */
+export function processOf(commandsAtHand: readonly Command[]): RunProcess {
+  return (keepCompiled) => runProcess(commandsAtHand, keepCompiled);
+}
+
+async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () => void): Promise<void> {
   const stdout = new StandardOutput(1, () => endWithReader(process.stdout));
   const stderr = new StandardOutput(2, () => endWithReader(process.stderr));
   // The start is over: its code is kept before V8 gets the flags of a long life.
@@ -71,6 +79,7 @@ export async function runProcess(keepCompiled: () => void): Promise<void> {
       },
       version: { version: portolanVersion, revision: portolanRevision, consul: compatibleVersion },
     },
+    commandsAtHand,
   );
   // Output may still be on its way into a pipe: end when it is out.
   await Promise.all([stdout.flushed(), stderr.flushed()]);

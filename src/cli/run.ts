@@ -2,14 +2,21 @@
  * The program's front: finds the command in the table, runs it, gives the exit code. Help goes to stdout with code 0;
  * without a command the list goes to stderr with code 127, as scripts know it.
  */
-import { commandsAtHand } from './at-hand.ts';
-import { asksForHelp, type CliDependencies, type CliIo } from './command.ts';
+import { asksForHelp, type CliDependencies, type CliIo, type Command } from './command.ts';
 import { writeVersion } from './commands/version.ts';
 
 const noCommandExitCode = 127;
 
-/** Runs the command line `argv` (without program name) and resolves with the exit code; it never ends the process. */
-export async function runCli(argv: readonly string[], io: CliIo, dependencies: CliDependencies): Promise<number> {
+/**
+ * Runs the command line `argv` (without program name) and resolves with the exit code; it never ends the process.
+ * @param commandsAtHand are found without loading the table.
+ */
+export async function runCli(
+  argv: readonly string[],
+  io: CliIo,
+  dependencies: CliDependencies,
+  commandsAtHand: readonly Command[] = [],
+): Promise<number> {
   const [first] = argv;
   if (first === '-v' || first === '-version' || first === '--version') {
     writeVersion(io, dependencies.version);

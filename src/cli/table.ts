@@ -2,7 +2,6 @@
  * The table of commands. A command's name has up to three words; the longest name that fits wins, so `registrator` and
  * `registrator explain` live side by side. What comes before the last word is a group.
  */
-import { commandsAtHand } from './at-hand.ts';
 import type { Command } from './command.ts';
 import type { CompletionNode } from './completion.ts';
 import { suggestion } from './suggest.ts';
@@ -65,10 +64,19 @@ import { operatorRaftListPeers } from './commands/operator-raft-list-peers.ts';
 import { operatorRaftRemovePeer } from './commands/operator-raft-remove-peer.ts';
 import { operatorRaftTransferLeader } from './commands/operator-raft-transfer-leader.ts';
 import { operatorUsageInstances } from './commands/operator-usage-instances.ts';
+import { agent } from './commands/agent.ts';
+import { catalogNodes } from './commands/catalog-nodes.ts';
+import { catalogServices } from './commands/catalog-services.ts';
+import { health } from './commands/health.ts';
+import { info } from './commands/info.ts';
+import { kvDelete } from './commands/kv-delete.ts';
+import { kvGet } from './commands/kv-get.ts';
+import { kvPut } from './commands/kv-put.ts';
+import { members } from './commands/members.ts';
+import { version } from './commands/version.ts';
 import { wrap } from './text.ts';
 
 const commands: readonly Command[] = [
-  ...commandsAtHand,
   ...aclAuthMethod,
   ...aclBindingRule,
   ...aclPolicy,
@@ -78,7 +86,10 @@ const commands: readonly Command[] = [
   aclBootstrap,
   aclSetAgentToken,
   aclTranslateRules,
+  agent,
   catalogDatacenters,
+  catalogNodes,
+  catalogServices,
   compare,
   completion(completionNodes),
   configDelete,
@@ -93,6 +104,8 @@ const commands: readonly Command[] = [
   event,
   exec,
   forceLeave,
+  health,
+  info,
   intentionCheck,
   intentionCreate,
   intentionDelete,
@@ -102,13 +115,17 @@ const commands: readonly Command[] = [
   join,
   keygen,
   keyring,
+  kvDelete,
   kvExport,
+  kvGet,
   kvImport,
+  kvPut,
   leave,
   lock,
   login,
   logout,
   maint,
+  members,
   monitor,
   operatorAutopilotGetConfig,
   operatorAutopilotSetConfig,
@@ -128,6 +145,7 @@ const commands: readonly Command[] = [
   ...tls,
   top,
   validate,
+  version,
   watch,
 ];
 

@@ -53,21 +53,15 @@ export function foldersOf(program: string, env: NodeJS.ProcessEnv): readonly Cac
 
 export class CodeCache {
   readonly #folders: readonly CacheFolder[];
-  readonly #use: string;
 
-  /**
-   * @param use what the process is for. Each use has code of its own: with the functions that it needs, whatever the
-   *   program was first started for.
-   */
-  constructor(folders: readonly CacheFolder[], use = 'any') {
+  constructor(folders: readonly CacheFolder[]) {
     this.#folders = folders;
-    this.#use = use;
   }
 
   /** The code kept for the part with this source, if there is any that can be trusted. */
   read(part: string, source: Uint8Array): Buffer | undefined {
     for (const { path, owner } of this.#folders) {
-      const kept = readTrusted(`${path}/${this.#fileName(part)}`, owner);
+      const kept = readTrusted(`${path}/${part}${made}`, owner);
       const code = kept && unsealed(kept, source);
       if (code !== undefined) return code;
     }
@@ -78,7 +72,7 @@ export class CodeCache {
   write(part: string, source: Uint8Array, make: () => Uint8Array): void {
     const folder = this.#folders.find(({ isOurs }) => isOurs);
     if (folder === undefined) return;
-    const name = this.#fileName(part);
+    const name = part + made;
     const draft = `${folder.path}/.${name}.${process.pid}`;
     try {
       mkdirSync(folder.path, { recursive: true, mode: 0o755 });
@@ -96,10 +90,6 @@ export class CodeCache {
     } catch {
       rmSync(draft, { force: true });
     }
-  }
-
-  #fileName(part: string): string {
-    return `${part}.${this.#use}${made}`;
   }
 }
 

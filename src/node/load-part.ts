@@ -35,12 +35,6 @@ const held = new Map<string, number>();
 /** Parts of this start that were compiled anew; undefined once they are kept. */
 let compiled: Part[] | undefined;
 let cache: CodeCache | undefined;
-let use: string | undefined;
-
-/** Says what this process is for, before it loads anything: see {@link CodeCache}. */
-export function startFor(name: string): void {
-  use = name;
-}
 
 /**
  * What the part exports; it runs once.
@@ -54,7 +48,7 @@ export function loadPart(folder: string, name: string): unknown {
   // The first one asks for others at once or never.
   if (loaded.size > 0) holdAskedFor(folder, source);
   if (cache === undefined) {
-    cache = new CodeCache(foldersOf(folder, process.env), use);
+    cache = new CodeCache(foldersOf(folder, process.env));
     compiled = [];
     process.once('exit', keepCompiled);
   }

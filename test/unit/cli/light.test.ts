@@ -1,9 +1,8 @@
 // Commands that machines run every few seconds start with little to read and little of Node to load.
 import { build } from 'esbuild';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { commandsAtHand } from '../../../src/cli/at-hand.ts';
-import { wordsAtHand } from '../../../src/cli/words-at-hand.ts';
 import { fakeAgent } from './in-process.ts';
 
 const root = join(import.meta.dirname, '../../..');
@@ -12,11 +11,11 @@ const cheap = ['node:buffer', 'node:fs', 'node:path'];
 
 test.each([
   { entry: 'src/main.ts', why: 'compiled at every start of any command', bytesMax: 10_000 },
-  {
-    entry: 'src/cli/process.ts',
-    why: 'read at every start, small enough to be checked without node:crypto',
-    bytesMax: 90_000,
-  },
+  ...readdirSync(join(root, 'src/cli/quick')).map((file) => ({
+    entry: `src/cli/quick/${file}`,
+    why: 'read at each start of its commands, small enough to be checked without node:crypto',
+    bytesMax: 65_000,
+  })),
 ])('$entry brings little with it: $why', async ({ entry, bytesMax }) => {
   const { metafile } = await build({
     absWorkingDir: root,
@@ -40,10 +39,6 @@ test.each([
   expect(part!.bytes).toBeLessThan(bytesMax);
   const loaded = part!.imports.filter(({ kind }) => kind !== 'dynamic-import').map(({ path }) => path);
   expect(loaded.filter((path) => !cheap.includes(path))).toEqual([]);
-});
-
-test('commands at hand are known by their first words before they are loaded', () => {
-  expect([...new Set(commandsAtHand.map(({ name }) => name.split(' ')[0]))]).toEqual(wordsAtHand);
 });
 
 test.each(['catalog nodes', 'catalog services', 'health', 'info', 'kv get a', 'members'])(

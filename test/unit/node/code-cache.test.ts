@@ -84,15 +84,6 @@ describe('compiled code', () => {
     expect(foldersOf(program, { HOME: home })[1]).toMatchObject({ isOurs: true, path: join(home, '.cache/portolan') });
   });
 
-  test('is kept for each use of the program by itself', () => {
-    const others = new CodeCache(foldersOf(program, {}), 'members');
-    cache.write('agent-AA.cjs', source, code);
-    expect(others.read('agent-AA.cjs', source)).toBeUndefined();
-    others.write('agent-AA.cjs', source, code);
-    expect(others.read('agent-AA.cjs', source)).toBeDefined();
-    expect(cache.read('agent-AA.cjs', source)).toBeDefined();
-  });
-
   test('of a former build goes when the next is kept, and nothing half written stays', () => {
     cache.write('agent-AA.cjs', source, code);
     cache.write('table-AA.cjs', source, code);
