@@ -5,6 +5,10 @@
  */
 export type ByteString = string;
 
+export function byteStringOf(bytes: Uint8Array): ByteString {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
+}
+
 /** The bytes of `text` in UTF-8, one character a byte. */
 export function byteStringFromUtf8(text: string): ByteString {
   for (let i = 0; i < text.length; i++) {

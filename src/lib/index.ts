@@ -1,4 +1,4 @@
-export { type ByteString, byteStringFromUtf8, byteStringToUtf8 } from './byte-string.ts';
+export { type ByteString, byteStringFromUtf8, byteStringOf, byteStringToUtf8 } from './byte-string.ts';
 export { ByteQueue } from './byte-queue.ts';
 export { nodeTlsVersions, opensslCipherSuite } from './cipher-suites.ts';
 export { Changes, type Indexed } from './changes.ts';

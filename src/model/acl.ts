@@ -1,5 +1,9 @@
 /** ACL records as they travel. Times are RFC 3339 texts, so no digit is lost. */
+import type { ByteString } from '../lib/index.ts';
 import type { RaftIndex } from './catalog.ts';
+
+/** Of what a record says. As text its 32 bytes take 48 in memory; as bytes they take 250, in three objects. */
+export type ACLHash = ByteString | null;
 
 /** A reference to a policy or role; the log keeps the ID only, because names may change. */
 export interface ACLLink {
@@ -57,7 +61,7 @@ export interface ACLToken extends ACLGrants, RaftIndex {
   /** Nanoseconds; only in requests, where it becomes ExpirationTime. */
   readonly ExpirationTTL: number;
   readonly CreateTime: string;
-  readonly Hash: Uint8Array | null;
+  readonly Hash: ACLHash;
 }
 
 /** A token as lists show it: without its secret. */
@@ -96,7 +100,7 @@ export interface ACLPolicy extends RaftIndex {
   readonly Syntax: number;
   /** Where it holds; null or empty = everywhere. */
   readonly Datacenters: readonly string[] | null;
-  readonly Hash: Uint8Array | null;
+  readonly Hash: ACLHash;
 }
 
 export type ACLPolicyListStub = Omit<ACLPolicy, 'Rules' | 'Syntax'>;
@@ -105,7 +109,7 @@ export interface ACLRole extends ACLGrants, RaftIndex {
   readonly ID: string;
   readonly Name: string;
   readonly Description: string;
-  readonly Hash: Uint8Array | null;
+  readonly Hash: ACLHash;
 }
 
 export interface ACLAuthMethod extends RaftIndex {

@@ -2,9 +2,10 @@
  * Content hashes of ACL objects: secondary datacenters compare them to see what to fetch.
  */
 import { blake2b256 } from '../codec/index.ts';
+import { type ByteString, byteStringOf } from '../lib/index.ts';
 import type { ACLGrants, ACLPolicy, ACLRole, ACLToken } from '../model/index.ts';
 
-const hashOf = (parts: readonly string[]): Uint8Array => blake2b256(Buffer.from(parts.join(''), 'utf8'));
+const hashOf = (parts: readonly string[]): ByteString => byteStringOf(blake2b256(Buffer.from(parts.join(''), 'utf8')));
 
 function identityTexts({ ServiceIdentities, NodeIdentities }: ACLGrants): readonly string[] {
   return [
@@ -13,7 +14,7 @@ function identityTexts({ ServiceIdentities, NodeIdentities }: ACLGrants): readon
   ];
 }
 
-export function aclTokenHash(token: ACLToken): Uint8Array {
+export function aclTokenHash(token: ACLToken): ByteString {
   return hashOf([
     token.Description,
     token.Type,
@@ -25,10 +26,10 @@ export function aclTokenHash(token: ACLToken): Uint8Array {
   ]);
 }
 
-export function aclPolicyHash(policy: ACLPolicy): Uint8Array {
+export function aclPolicyHash(policy: ACLPolicy): ByteString {
   return hashOf([policy.Name, policy.Description, policy.Rules, ...(policy.Datacenters ?? [])]);
 }
 
-export function aclRoleHash(role: ACLRole): Uint8Array {
+export function aclRoleHash(role: ACLRole): ByteString {
   return hashOf([role.Name, role.Description, ...(role.Policies ?? []).map(({ ID }) => ID), ...identityTexts(role)]);
 }

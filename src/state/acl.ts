@@ -17,6 +17,7 @@ import {
   type LegacyACLRequest,
 } from '../model/index.ts';
 import { aclTokenHash } from './acl-hash.ts';
+import { CompactTokens } from './compact-tokens.ts';
 import type { IndexRows } from './index-rows.ts';
 import { OrderedMap } from './ordered-map.ts';
 import { RowTable } from './row-table.ts';
@@ -96,6 +97,7 @@ export class AclTables {
   readonly #byAccessors = new OrderedMap<ACLToken>();
   /** Those of them that end some day. */
   readonly #expiring = new Map<string, ACLToken>();
+  readonly #compact = new CompactTokens();
 
   constructor(rows: IndexRows) {
     this.#rows = rows;
@@ -425,12 +427,13 @@ export class AclTables {
     return this.#byAccessors.get(lower(accessor));
   }
 
-  #putToken(tx: Transaction, token: ACLToken): void {
+  #putToken(tx: Transaction, given: ACLToken): void {
+    const token = this.#compact.of(given);
     const inUse = this.#tokens.get(token.SecretID);
     if (inUse !== undefined && inUse.AccessorID !== '' && lower(inUse.AccessorID) !== lower(token.AccessorID)) {
       throw new CallError('failed inserting acl token: the SecretID is in use');
     }
-    this.#tokens.put(tx, Object.freeze(token));
+    this.#tokens.put(tx, token);
     if (inUse?.AccessorID === '') this.#link(tx, accessorKey(inUse), undefined);
     this.#link(tx, accessorKey(token), token);
   }

@@ -4,6 +4,7 @@ import type {
   ACLAuthMethod,
   ACLBindingRule,
   ACLGrants,
+  ACLHash,
   ACLLink,
   ACLPolicy,
   ACLPolicyListStub,
@@ -36,6 +37,10 @@ function grantsView({ Policies, ServiceIdentities, NodeIdentities, TemplatedPoli
   };
 }
 
+function hashView(hash: ACLHash): string | null {
+  return hash && Buffer.from(hash, 'latin1').toString('base64');
+}
+
 function linkView({ ID, Name }: ACLLink): View {
   return { ID, Name };
 }
@@ -54,7 +59,7 @@ export function tokenView(token: ACLToken): View {
     AuthMethod: token.AuthMethod || undefined,
     ExpirationTime: token.ExpirationTime ?? undefined,
     CreateTime: token.CreateTime,
-    Hash: token.Hash,
+    Hash: hashView(token.Hash),
     CreateIndex: token.CreateIndex,
     ModifyIndex: token.ModifyIndex,
   };
@@ -72,7 +77,7 @@ export function tokenStubView(token: ACLTokenListStub): View {
     AuthMethod: token.AuthMethod || undefined,
     ExpirationTime: token.ExpirationTime ?? undefined,
     CreateTime: token.CreateTime,
-    Hash: token.Hash,
+    Hash: hashView(token.Hash),
     CreateIndex: token.CreateIndex,
     ModifyIndex: token.ModifyIndex,
     Legacy: token.Legacy || undefined,
@@ -86,7 +91,7 @@ export function policyView(policy: ACLPolicy): View {
     Description: policy.Description,
     Rules: policy.Rules,
     Datacenters: nonEmpty(policy.Datacenters),
-    Hash: policy.Hash,
+    Hash: hashView(policy.Hash),
     CreateIndex: policy.CreateIndex,
     ModifyIndex: policy.ModifyIndex,
   };
@@ -98,7 +103,7 @@ export function policyStubView(policy: ACLPolicyListStub): View {
     Name: policy.Name,
     Description: policy.Description,
     Datacenters: nonEmpty(policy.Datacenters) ?? null,
-    Hash: policy.Hash,
+    Hash: hashView(policy.Hash),
     CreateIndex: policy.CreateIndex,
     ModifyIndex: policy.ModifyIndex,
   };
@@ -110,7 +115,7 @@ export function roleView(role: ACLRole): View {
     Name: role.Name,
     Description: role.Description,
     ...grantsView(role),
-    Hash: role.Hash,
+    Hash: hashView(role.Hash),
     CreateIndex: role.CreateIndex,
     ModifyIndex: role.ModifyIndex,
   };

@@ -1,5 +1,6 @@
 /** ACL records and calls on the wire. */
 import { newer, opt, record, type Shape, shapes, text } from '../../codec/index.ts';
+import { byteStringOf } from '../../lib/index.ts';
 import type {
   ACLAuthorizationRequest,
   ACLAuthorizationResponse,
@@ -15,6 +16,7 @@ import type {
   ACLAuthMethod,
   ACLAuthMethodListStub,
   ACLBindingRule,
+  ACLHash,
   ACLLink,
   ACLNodeIdentity,
   ACLPolicy,
@@ -31,9 +33,19 @@ import type { DCRequest, QueryMeta, WriteRequest } from '../query.ts';
 import type { LegacyPolicyRequest, LegacyPolicyResponse } from '../server-calls.ts';
 import { metaOnWire, queryMetaFields, queryOptionsFields, raftIndexFields, writeFields } from './parts.ts';
 
-const { any, bool, bytes, durationNs, fullList, index, int, list, localTime, map, nullable, str } = shapes;
+const { any, bool, durationNs, fullList, index, int, list, localTime, map, nullable, str } = shapes;
 const { Token: callerToken } = writeFields;
 const dcLast = { Datacenter: str, ...queryOptionsFields };
+
+/** Bytes on the wire. */
+export const aclHash: Shape<ACLHash> = {
+  write: (writer, hash) => (hash === null ? writer.nil() : writer.byteString(hash)),
+  read: (reader) => {
+    const hash = reader.raw();
+    return hash && byteStringOf(hash);
+  },
+  zero: null,
+};
 
 const link = record<ACLLink>({ ID: str, Name: str });
 const serviceIdentity = record<ACLServiceIdentity>({ ServiceName: str, Datacenters: list(str) });
@@ -61,7 +73,7 @@ export const aclToken = record<ACLToken>({
   ExpirationTime: nullable(localTime),
   ExpirationTTL: durationNs,
   CreateTime: localTime,
-  Hash: bytes,
+  Hash: aclHash,
   ...raftIndexFields,
 });
 export const aclTokenStub = record<ACLTokenListStub>({
@@ -76,7 +88,7 @@ export const aclTokenStub = record<ACLTokenListStub>({
   AuthMethod: str,
   ExpirationTime: nullable(localTime),
   CreateTime: localTime,
-  Hash: bytes,
+  Hash: aclHash,
   ...raftIndexFields,
   Legacy: bool,
 });
@@ -86,13 +98,13 @@ export const aclPolicy = record<ACLPolicy>({
   Rules: str,
   Syntax: int,
   Datacenters: list(str),
-  Hash: bytes,
+  Hash: aclHash,
   ...raftIndexFields,
 });
 export const aclPolicyStub = record<ACLPolicyListStub>({
   ...policyFields,
   Datacenters: list(str),
-  Hash: bytes,
+  Hash: aclHash,
   ...raftIndexFields,
 });
 export const aclRole = record<ACLRole>({
@@ -101,7 +113,7 @@ export const aclRole = record<ACLRole>({
   ServiceIdentities: list(serviceIdentity),
   NodeIdentities: list(nodeIdentity),
   TemplatedPolicies: newer(list(templatedPolicy)),
-  Hash: bytes,
+  Hash: aclHash,
   ...raftIndexFields,
 });
 export const aclBindingRule = record<ACLBindingRule>({

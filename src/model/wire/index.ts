@@ -1,5 +1,14 @@
 /** Every record and call in the msgpack of the peer: one shape each, for both directions. */
-export { aclAuthMethod, aclBindingRule, aclPolicy, aclRole, aclToken, legacyAcl, legacyAclRequest } from './acl.ts';
+export {
+  aclAuthMethod,
+  aclBindingRule,
+  aclHash,
+  aclPolicy,
+  aclRole,
+  aclToken,
+  legacyAcl,
+  legacyAclRequest,
+} from './acl.ts';
 export { type CallShape, callShapes, serverCallShapes } from './calls.ts';
 export {
   checkServiceNode,

@@ -47,7 +47,7 @@ export class ListedToken implements ACLTokenListStub {
   get CreateTime(): string {
     return this.#token.CreateTime;
   }
-  get Hash(): Uint8Array | null {
+  get Hash(): ACLTokenListStub['Hash'] {
     return this.#token.Hash;
   }
   get CreateIndex(): number {

@@ -128,7 +128,7 @@ export function policyFromTemplate(templateName: string, variable: string): ACLP
     Name: `synthetic-policy-${ID}`,
     Description: `synthetic policy generated from templated policy: ${templateName}`,
     Rules,
-    Hash: hash,
+    Hash: hash.toString('latin1'),
   };
 }
 

@@ -1,6 +1,7 @@
 /** Copies of the primary's policies, roles and global tokens. */
 import {
   type ACLGrants,
+  type ACLHash,
   type ACLPolicy,
   type ACLPolicyListStub,
   type ACLReplicationStatus,
@@ -9,8 +10,8 @@ import {
   CallError,
   zeroTime,
 } from '../../model/index.ts';
-import { type Shape, type ShapeOf, shapes } from '../../codec/index.ts';
-import type { ByteString } from '../../lib/index.ts';
+import { type ShapeOf, shapes } from '../../codec/index.ts';
+import { aclHash } from '../../model/wire/index.ts';
 import { type Clock, inTurns } from '../../ports/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import type { CommandLog } from '../command-log.ts';
@@ -20,10 +21,10 @@ import { batches } from './difference.ts';
 import type { Contact } from './contact.ts';
 import type { Followed, Followers } from './followers.ts';
 
-const { byteString, fullList, index, str, struct } = shapes;
+const { fullList, index, str, struct } = shapes;
 
-/** Records that one question asks for: as many are read, written and applied in one turn each, in some 10 ms. */
-const recordsPerQuestion = 256;
+/** Records that one question asks for: as many are read, written and applied in one turn each, in some 5 ms. */
+const recordsPerQuestion = 128;
 /** What one command writes, bytes: a follower must not need long for it. */
 const commandBytesMax = 256 * 1024;
 /** IDs that one command deletes. */
@@ -40,21 +41,15 @@ interface AclParts {
 }
 
 interface Marked {
-  readonly Hash: Uint8Array | null;
+  readonly Hash: ACLHash;
 }
 
-/** As text: bytes are a view into the answer, and would keep its tens of megabytes in memory. */
-const hashText: Shape<ByteString> = { ...byteString, read: (reader) => textOf(reader.raw()) };
 /**
  * What is read of the list of tokens, which may be 100,000: enough to see which are not as they are here. It is kept
  * while they are copied, which takes minutes, and each collection of garbage walks over it.
  */
-const tokenMarks = struct({ Index: index, Tokens: fullList(struct({ AccessorID: str, Hash: hashText })) });
+const tokenMarks = struct({ Index: index, Tokens: fullList(struct({ AccessorID: str, Hash: aclHash })) });
 type TokenMark = ShapeOf<typeof tokenMarks>['Tokens'][number];
-
-function textOf(hash: Uint8Array | null): ByteString {
-  return hash === null ? '' : Buffer.from(hash.buffer, hash.byteOffset, hash.length).toString('latin1');
-}
 
 interface Named {
   readonly ID: string;
@@ -221,7 +216,7 @@ function tokens(parts: AclParts, reports: Reports): Followed {
       },
       here: () => globalOnes(store.acl.tokens().result),
       idOf: ({ AccessorID }) => AccessorID.toLowerCase(),
-      isSame: (here, there) => textOf(here.Hash) === there.Hash,
+      isSame,
       async *commands({ changed, gone }, question, signal) {
         yield* deletions(
           gone,
@@ -262,7 +257,7 @@ function believable<T>(what: string, records: readonly T[]): readonly T[] {
 }
 
 function isSame(here: Marked, there: Marked): boolean {
-  return Buffer.compare(here.Hash ?? new Uint8Array(), there.Hash ?? new Uint8Array()) === 0;
+  return (here.Hash ?? '') === (there.Hash ?? '');
 }
 
 function grantsBytes(record: ACLGrants & { readonly Description: string }): number {
@@ -321,7 +316,7 @@ function* renamed<T extends Named>(
     const record = named(Name);
     // With the name the hash is another one: should this round end here, the next one sees to them.
     if (record !== null && record.ID.toLowerCase() !== ID.toLowerCase()) {
-      inTheWay.push({ ...record, Name: record.ID, Hash: new Uint8Array() });
+      inTheWay.push({ ...record, Name: record.ID, Hash: '' });
     }
     yield;
   }

@@ -11,9 +11,9 @@ import type { Followed } from './followers.ts';
 
 /**
  * Before each command, ms: what users write meanwhile goes first. It also puts the command into another turn of the event
- * loop than the answer that it is made of: to read 256 tokens and to write them takes some 10 ms each.
+ * loop than the answer that it is made of: to read 128 tokens and to write them takes some 5 ms each.
  */
-const commandPauseMs = 10;
+const commandPauseMs = 5;
 
 export interface Copied<Here, There> {
   /** In the words of the log: `ACL policies`. */

@@ -74,7 +74,7 @@ test('many tokens come over in commands that are quickly applied', async () => {
   main.store.apply(main.store.lastIndex + 1, { type: 'ACLTokenSet', request: { Tokens } });
   await all.clock.advance(5 * second);
   const written = apply.mock.calls.flatMap(([, { request }]) => ('Tokens' in request ? [request.Tokens.length] : []));
-  expect(written).toEqual([256, 256, 88]);
+  expect(written).toEqual([128, 128, 128, 128, 88]);
   expect(shared(branch)).toEqual(shared(main));
 });
 
@@ -98,7 +98,7 @@ test('names of many policies are compared in turns', async () => {
   });
   await all.clock.advance(5 * second);
   expect(between.length).toBeGreaterThanOrEqual(Policies.length);
-  expect(Math.max(...between)).toBeLessThanOrEqual(256);
+  expect(Math.max(...between)).toBeLessThanOrEqual(128);
   expect(shared(branch)).toEqual(shared(main));
 });
 
