@@ -97,13 +97,16 @@ export interface AgentIo {
   readonly isTTY: boolean;
 }
 
+/** `copiesPrimary`: a server of a secondary datacenter, which may be sent all tokens of the primary at any time. */
+type OnStarted = (role: { readonly copiesPrimary: boolean }) => void;
+
 /**
  * Runs the agent until it ends.
  * @param argv the words after `agent`.
  * @param onStarted called once it works for its host.
  * @returns the exit code.
  */
-export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?: () => void): Promise<number> {
+export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?: OnStarted): Promise<number> {
   // Without the places of all settings, which take more memory than the settings.
   let loaded: Pick<LoadedConfig, 'config' | 'warnings'>;
   const parsed = parseFlags(agentFlags, argv);
@@ -146,7 +149,7 @@ function readAtStart(...sources: Parameters<typeof readConfig>): Pick<LoadedConf
 /** One agent from start to end. */
 class RunningAgent {
   readonly #io: AgentIo;
-  readonly #onStarted: (() => void) | undefined;
+  readonly #onStarted: OnStarted | undefined;
   readonly #warnings: readonly string[];
   readonly #settings: Settings;
   readonly #clock = new SystemClock();
@@ -159,7 +162,7 @@ class RunningAgent {
     loaded: Pick<LoadedConfig, 'config' | 'warnings'>,
     read: () => Iterator<void, LoadedConfig>,
     io: AgentIo,
-    onStarted?: () => void,
+    onStarted?: OnStarted,
   ) {
     this.#io = io;
     this.#onStarted = onStarted;
@@ -583,7 +586,7 @@ class RunningAgent {
       joins: this.#retryJoins(membership, discover),
       registrators,
       ready: () => {
-        this.#onStarted?.();
+        this.#onStarted?.({ copiesPrimary: config.server && config.primaryDatacenter !== config.datacenter });
         return notifyReady({ logger, variables: this.#io.env });
       },
     };

@@ -1,6 +1,6 @@
 // The process: command line in, exit code out. Everything else is elsewhere.
 import { compatibleVersion, portolanRevision, portolanVersion } from '../lib/index.ts';
-import { followLoad } from '../node/heap-policy.ts';
+import { followLoad, type HeapAim } from '../node/heap-policy.ts';
 import { StandardOutput } from '../node/standard-output.ts';
 import { processTerminal } from '../node/terminal.ts';
 import type { Command } from './command.ts';
@@ -39,10 +39,11 @@ export function processOf(commandsAtHand: readonly Command[]): RunProcess {
 async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () => void): Promise<void> {
   const stdout = new StandardOutput(1, () => endWithReader(process.stdout));
   const stderr = new StandardOutput(2, () => endWithReader(process.stderr));
+  let aim: HeapAim = 'little memory';
   // The start is over: its code is kept before V8 gets the flags of a long life.
   const settleIn = (): void => {
     keepCompiled();
-    followLoad();
+    followLoad(aim);
   };
   let settling = setTimeout(settleIn, longRunMs).unref();
   const settleInAfter = (delayMs: number): void => {
@@ -75,7 +76,10 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
         const { runAgent } = await import('../agent/index.ts');
         // Its timers let a process end, and it may wait for servers long before a socket of its own holds one.
         setInterval(() => undefined, timerDelayMsMax);
-        return runAgent(argv, io, () => settleInAfter(firstWorkMs));
+        return runAgent(argv, io, ({ copiesPrimary }) => {
+          if (copiesPrimary) aim = 'short pauses';
+          settleInAfter(firstWorkMs);
+        });
       },
       version: { version: portolanVersion, revision: portolanRevision, consul: compatibleVersion },
     },

@@ -20,6 +20,12 @@ export const calmLooks = 10;
 export const thriftyBytesMax = 64 * 1024 * 1024;
 
 /**
+ * Two collections of everything within this time mean that a state is coming in, and thrift ends at once (ms). It would
+ * go on so until the load shows, three times a second for up to 35 ms.
+ */
+export const refillMs = 1_000;
+
+/**
  * Largest share of what the heap holds that the young generation may have. V8 enlarges it by all that ever outlived a
  * collection: with time it has 64 MB in every agent that is asked much, and keeps them. Where much is in memory, much
  * outlives at a time, and collecting it in a small space takes several times as long.
@@ -34,6 +40,8 @@ const youngBytesLeast = 16 * 1024 * 1024;
 const youngBytesMax = 32 * 1024 * 1024;
 
 export type HeapMode = 'small' | 'fast';
+/** With `short pauses` the heap is never thrifty: what comes to a thrifty one without warning meets a long collection. */
+export type HeapAim = 'little memory' | 'short pauses';
 
 /**
  * Eight seconds after a start, and after much work, V8 cleans up, and again a moment later. The second time finds next to
@@ -47,15 +55,22 @@ const cleanUpOnce: Readonly<Record<string, string>> = {
 };
 
 /**
+ * By how much a small heap may grow between two collections where pauses come first (percent). Left to itself V8 collects
+ * five times while 100,000 tokens come in.
+ */
+const steadyGrowthPercent = 300;
+
+/**
  * V8 goes through the whole heap for each 64 MB of buffers, however large the heap is: several times for one long list
  * that comes from another server. That of Node.js 24 can count buffers as part of the heap instead. It would then let
  * the heap grow fourfold between two collections, so that is held to twofold.
  */
-export function bufferFlags(nodeMajor: number, heldBytes: number): readonly string[] {
-  if (nodeMajor !== 24) return [];
-  return heldBytes > thriftyBytesMax
-    ? ['--external-memory-accounted-in-global-limit', '--heap-growing-percent=100']
-    : ['--no-external-memory-accounted-in-global-limit', '--heap-growing-percent=0'];
+export function growthFlags(nodeMajor: number, heldBytes: number, aim: HeapAim): readonly string[] {
+  const countsBuffers = nodeMajor === 24 && (aim === 'short pauses' || heldBytes > thriftyBytesMax);
+  const isRoomy = aim === 'short pauses' && heldBytes <= thriftyBytesMax;
+  const growth = `--heap-growing-percent=${isRoomy ? steadyGrowthPercent : countsBuffers ? 100 : 0}`;
+  if (nodeMajor !== 24) return [growth];
+  return [`--${countsBuffers ? '' : 'no-'}external-memory-accounted-in-global-limit`, growth];
 }
 
 /** Decides by what each look shows; begins small. */
@@ -63,6 +78,7 @@ export class HeapPolicy {
   #mode: HeapMode = 'small';
   #busy = 0;
   #calm = 0;
+  #collectedMs = Number.NEGATIVE_INFINITY;
 
   /** @param share of the time since the last look in which there was work. */
   observe(share: number): void {
@@ -70,6 +86,15 @@ export class HeapPolicy {
     this.#busy = share >= busyShare ? this.#busy + 1 : 0;
     if (this.#busy >= busyLooks) this.#mode = 'fast';
     else if (this.#calm >= calmLooks) this.#mode = 'small';
+  }
+
+  /** Everything has been collected at this time, because the heap was full. */
+  collected(atMs: number): void {
+    if (atMs - this.#collectedMs < refillMs) {
+      this.#mode = 'fast';
+      this.#calm = 0;
+    }
+    this.#collectedMs = atMs;
   }
 
   /** @param heldBytes what the heap holds. */
@@ -83,11 +108,18 @@ export function mayYoungGrow(youngBytes: number, heldBytes: number): boolean {
   return youngBytes * 2 <= Math.min(Math.max(youngBytesLeast, heldBytes * youngShareMax), youngBytesMax);
 }
 
+/** `NODE_PERFORMANCE_GC_MAJOR` */
+const majorKind = 4;
+
+function isOfEverything(collection: object): boolean {
+  return (collection as { readonly detail: { readonly kind: number } }).detail.kind === majorKind;
+}
+
 /**
  * Follows the load of this process until it ends; keeps no process alive. The first look makes the heap small: thrift
  * from the first moment would cost a tenth of the start. Measured: 149 → 91 MB with Node.js 24 beside 30 containers.
  */
-export function followLoad(): void {
+export function followLoad(aim: HeapAim): void {
   const v8 = process.getBuiltinModule('node:v8');
   const policy = new HeapPolicy();
   let inForce: readonly string[] = [];
@@ -100,15 +132,20 @@ export function followLoad(): void {
     const { used_heap_size: heldBytes } = v8.getHeapStatistics();
     const mayGrow = mayYoungGrow(young?.space_size ?? 0, heldBytes);
     const flags = [
-      policy.modeWith(heldBytes) === 'small' ? '--optimize-for-size' : '--no-optimize-for-size',
+      aim === 'little memory' && policy.modeWith(heldBytes) === 'small'
+        ? '--optimize-for-size'
+        : '--no-optimize-for-size',
       `--semi-space-growth-factor=${mayGrow ? 2 : 1}`,
-      ...bufferFlags(nodeMajor, heldBytes),
+      ...growthFlags(nodeMajor, heldBytes, aim),
     ];
     for (const flag of flags) if (!inForce.includes(flag)) v8.setFlagsFromString(flag);
     inForce = flags;
   };
   // The young generation may double with each collection, and there are dozens of them between two looks when much comes.
-  const collections = new PerformanceObserver(decide);
+  const collections = new PerformanceObserver((list) => {
+    for (const entry of list.getEntries()) if (isOfEverything(entry)) policy.collected(entry.startTime);
+    decide();
+  });
   setInterval(() => {
     const now = performance.eventLoopUtilization();
     policy.observe(performance.eventLoopUtilization(now, before).utilization);

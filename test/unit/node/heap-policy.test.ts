@@ -2,14 +2,15 @@ import { spawnSync } from 'node:child_process';
 import v8 from 'node:v8';
 import { afterEach, beforeEach, describe, expect, type MockInstance, test, vi } from 'vitest';
 import {
-  bufferFlags,
   busyLooks,
   busyShare,
   calmLooks,
   calmShare,
   followLoad,
+  growthFlags,
   HeapPolicy,
   mayYoungGrow,
+  refillMs,
   thriftyBytesMax,
 } from '../../../src/node/heap-policy.ts';
 
@@ -67,9 +68,28 @@ test('the young generation grows with what the heap holds', () => {
 
 test('buffers count as part of a large heap, where V8 knows how', () => {
   const counted = '--external-memory-accounted-in-global-limit';
-  expect(bufferFlags(24, thriftyBytesMax + 1)).toContain(counted);
-  expect(bufferFlags(24, thriftyBytesMax)).not.toContain(counted);
-  expect(bufferFlags(20, thriftyBytesMax + 1)).toEqual([]);
+  expect(growthFlags(24, thriftyBytesMax + 1, 'little memory')).toContain(counted);
+  expect(growthFlags(24, thriftyBytesMax, 'little memory')).not.toContain(counted);
+  expect(growthFlags(20, thriftyBytesMax + 1, 'little memory')).toEqual(['--heap-growing-percent=0']);
+});
+
+test('for short pauses a small heap has room to grow, and a large one no more than others', () => {
+  expect(growthFlags(20, thriftyBytesMax, 'short pauses')).toEqual(['--heap-growing-percent=300']);
+  for (const major of [20, 24]) {
+    const large = thriftyBytesMax + 1;
+    expect(growthFlags(major, large, 'short pauses')).toEqual(growthFlags(major, large, 'little memory'));
+  }
+});
+
+test('thrift ends at once when everything is collected again and again', () => {
+  const policy = new HeapPolicy();
+  observe(policy, calm, 100);
+  policy.collected(0);
+  policy.collected(refillMs);
+  expect(policy.modeWith(0)).toBe('small');
+  policy.collected(refillMs * 1.5);
+  expect(observe(policy, calm, calmLooks - 1)).toBe('fast');
+  expect(observe(policy, calm, 1)).toBe('small');
 });
 
 test('V8 leaves the young generation as it is when it is told so while it runs', () => {
@@ -94,13 +114,13 @@ describe('while V8 runs', () => {
     vi.stubGlobal(
       'PerformanceObserver',
       class {
-        constructor(tell: () => void) {
-          collected = tell;
+        constructor(tell: (list: object) => void) {
+          collected = () => tell({ getEntries: () => [] });
         }
         observe(): void {}
       },
     );
-    followLoad();
+    followLoad('little memory');
     vi.advanceTimersToNextTimer();
   });
   afterEach(() => {
@@ -117,6 +137,15 @@ describe('while V8 runs', () => {
       status: 0,
       stderr: '',
     });
+  });
+
+  test('for short pauses it is never thrifty', () => {
+    vi.clearAllTimers();
+    given.mockClear();
+    followLoad('short pauses');
+    vi.advanceTimersByTime(60_000);
+    const flags = given.mock.calls.map(([flag]) => flag);
+    expect(flags.filter((flag) => flag.endsWith('optimize-for-size'))).toEqual(['--no-optimize-for-size']);
   });
 
   test('each collection decides anew, not only each look', () => {
