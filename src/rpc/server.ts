@@ -4,7 +4,7 @@
  */
 import { decodeShape, MsgpackStream, type Shape } from '../codec/index.ts';
 import { PeerBudget } from '../lib/index.ts';
-import { type Clock, type Endpoint, type Logger, sleep, type Stream } from '../ports/index.ts';
+import { type Clock, type Endpoint, type Logger, nextTurn, type Stream } from '../ports/index.ts';
 import {
   encodeErrorReply,
   encodeLongReply,
@@ -178,7 +178,7 @@ class Conversation {
   /** Sends a long answer as fast as its reader takes it, while others have their turn. */
   async #send(pieces: Iterator<Uint8Array, void>): Promise<void> {
     // What made the answer has had this turn.
-    await sleep(this.#options.clock, 0);
+    await nextTurn(this.#options.clock);
     // What cannot be said is found out before the first piece is gone, or ends the stream: half an answer is none.
     let piece = pieces.next();
     try {
@@ -188,7 +188,7 @@ class Conversation {
           this.#hold();
           await this.#drain();
         }
-        await sleep(this.#options.clock, 0);
+        await nextTurn(this.#options.clock);
       }
     } catch (error) {
       this.#options.logger.error('cannot finish an RPC answer', { error });

@@ -2,6 +2,7 @@
  * A table of rows with one unique key and one index row: intentions, config entries and the like. It is read whole or
  * by key; whoever watches the table is woken by every write, whoever watches a row by writes of that row.
  */
+import { frozenList } from '../lib/index.ts';
 import type { IndexRows } from './index-rows.ts';
 import { OrderedMap } from './ordered-map.ts';
 import type { Transaction } from './transaction.ts';
@@ -30,7 +31,7 @@ export class RowTable<T> {
 
   /** All rows in key order; the same array until one changes. */
   get list(): readonly T[] {
-    return (this.#list ??= Object.freeze(this.#byKey.values()));
+    return (this.#list ??= frozenList(this.#byKey.values()));
   }
 
   /** The same rows for who goes through them in turns with others: costs nothing at this call. */
