@@ -206,25 +206,26 @@ export class AclTables {
     requireUuid(id, 'failed acl role lookup');
     this.#watchRoles(watch);
     const found = this.#roles.get(lower(id));
-    return { index: this.#roles.index, result: found === undefined ? null : this.#withPolicyNames(found) };
+    return { index: this.#roles.index, result: found === undefined ? null : this.withPolicyNames(found) };
   }
 
   roleByName(name: string, watch?: WatchList): Answer<ACLRole | null> {
     this.#watchRoles(watch);
     const found = this.#roles.getByName(lower(name));
-    return { index: this.#roles.index, result: found === undefined ? null : this.#withPolicyNames(found) };
+    return { index: this.#roles.index, result: found === undefined ? null : this.withPolicyNames(found) };
   }
 
+  /** Their links as stored: there may be thousands. {@link withPolicyNames} names what they link to. */
   roles(watch?: WatchList): Answer<readonly ACLRole[]> {
     this.#watchRoles(watch);
-    return { index: this.#roles.index, result: this.#roles.list.map((role) => this.#withPolicyNames(role)) };
+    return { index: this.#roles.index, result: this.#roles.list };
   }
 
   /** Those of these IDs that there are. */
   rolesOf(ids: Iterable<string>, watch?: WatchList): Answer<readonly ACLRole[]> {
     this.#watchRoles(watch);
     const found = present(ids, (id) => this.roleRecord(id));
-    return { index: this.#roles.index, result: found.map((role) => this.#withPolicyNames(role)) };
+    return { index: this.#roles.index, result: found.map((role) => this.withPolicyNames(role)) };
   }
 
   authMethod(name: string, watch?: WatchList): Answer<ACLAuthMethod | null> {
@@ -499,8 +500,9 @@ export class AclTables {
     return namedLinks(Roles, (id) => this.roleRecord(id));
   }
 
-  #withPolicyNames<T extends ACLGrants>(holder: T): T {
-    return { ...holder, Policies: this.policyLinks(holder) };
+  /** {@link linked} for a role. */
+  withPolicyNames(role: ACLRole): ACLRole {
+    return { ...role, Policies: this.policyLinks(role) };
   }
 }
 

@@ -1,5 +1,6 @@
 /** `ACL.Policy*` and `ACL.Role*`. */
 import { type ACLPolicy, type ACLRole, CallError, globalManagementPolicyId } from '../../model/index.ts';
+import { inTurns, mapping, selecting } from '../../ports/index.ts';
 import { aclPolicyHash, aclRoleHash, isUuid } from '../../state/index.ts';
 import { type Handlers, queryMeta, requireDatacenter } from '../endpoint.ts';
 import type { AclEndpoint } from './endpoint.ts';
@@ -80,7 +81,7 @@ function validatedPolicy(endpoint: AclEndpoint, wanted: ACLPolicy): ACLPolicy {
 }
 
 export function roleHandlers(endpoint: AclEndpoint): Handlers<RoleCall> {
-  const { store, log, queries } = endpoint;
+  const { store, log, queries, clock } = endpoint;
   return {
     'ACL.RoleRead': (request, signal) => {
       requireDatacenter(endpoint, request);
@@ -108,21 +109,30 @@ export function roleHandlers(endpoint: AclEndpoint): Handlers<RoleCall> {
       await log.propose({ type: 'ACLRoleDelete', request: { RoleIDs: [role.ID] } });
       return role.Name;
     },
-    'ACL.RoleList': (request, signal) => {
+    'ACL.RoleList': async (request, signal) => {
       requireDatacenter(endpoint, request);
-      return queries.run(
+      const all = await queries.run(
         request,
         (watch) => {
           const { index, result } = store.acl.roles(watch);
-          const { Policy } = request;
-          const Roles =
-            Policy === '' ? result : result.filter((role) => role.Policies?.some(({ ID }) => ID === Policy));
-          return { ...queryMeta(endpoint, index), Roles };
+          return { ...queryMeta(endpoint, index), Roles: result };
         },
         signal,
       );
+      return { ...all, Roles: await inTurns(clock, listed(endpoint, all.Roles, request.Policy)) };
     },
   };
+}
+
+/** The roles with the names of their policies. @param policy only those that have the one of this ID; "" for all. */
+function* listed(
+  { store }: AclEndpoint,
+  roles: readonly ACLRole[],
+  policy: string,
+): Generator<void, readonly ACLRole[]> {
+  const named = yield* mapping(roles, (role) => store.acl.withPolicyNames(role));
+  if (policy === '') return named;
+  return yield* selecting(named, ({ Policies }) => Policies?.some(({ ID }) => ID === policy) === true);
 }
 
 function validatedRole(endpoint: AclEndpoint, wanted: ACLRole): ACLRole {

@@ -1,7 +1,7 @@
 // 100,000 tokens are listed, copied and written to snapshots while others wait for their turn: counted, not timed.
 import { beforeEach, expect, test, vi } from 'vitest';
 import { decodeShape, encodeShape } from '../../../../src/codec/index.ts';
-import { type ACLToken, emptyToken } from '../../../../src/model/index.ts';
+import { type ACLToken, emptyRole, emptyToken } from '../../../../src/model/index.ts';
 import { callShapes } from '../../../../src/model/wire/index.ts';
 import { SeededRandom } from '../../../../src/sim/seeded-random.ts';
 import { OrderedMap } from '../../../../src/state/ordered-map.ts';
@@ -92,4 +92,29 @@ test('a list of policies is made of those that are stored, and says no rules', a
   const [policy] = decodeShape(shape, encodeShape(shape, reply)).Policies;
   expect(policy).toMatchObject({ Name: 'global-management' });
   expect(policy).not.toHaveProperty('Rules');
+});
+
+test('a list of roles looks at the clock between the names that it looks up', async () => {
+  const { store, clock, server } = single;
+  const random = new SeededRandom(8);
+  const policy = '00000000-0000-0000-0000-000000000001';
+  const Roles = Array.from({ length: count }, (_, at) => ({
+    ...emptyRole,
+    ID: random.uuid(),
+    Name: `role-${at}`,
+    Policies: at % 3 === 0 ? [{ ID: policy, Name: '' }] : null,
+  }));
+  store.apply(store.lastIndex + 1, { type: 'ACLRoleSet', request: { Roles } });
+  const looked = vi.spyOn(store.acl, 'policyRecord');
+  const between: number[] = [];
+  const now = clock.monotonicMs.bind(clock);
+  vi.spyOn(clock, 'monotonicMs').mockImplementation(() => {
+    between.push(looked.mock.calls.length);
+    looked.mockClear();
+    return now();
+  });
+  const reply = await server.caller.call('ACL.RoleList', { Datacenter: 'dc1', Token: master, Policy: policy });
+  expect(reply.Roles).toHaveLength(count / 3);
+  expect(reply.Roles[0]!.Policies).toEqual([{ ID: policy, Name: 'global-management' }]);
+  expect(Math.max(looked.mock.calls.length, ...between)).toBeLessThanOrEqual(tokensInTurnMax);
 });
