@@ -89,19 +89,27 @@ export function intentionPrecedence(ends: IntentionEnds): number {
   return destination - (2 - exactness(ends.SourceNS, ends.SourceName));
 }
 
-/** The order in which intentions are listed and tried: the most exact first, then by their ends. */
-export function compareIntentions(a: Intention, b: Intention): number {
-  return b.Precedence - a.Precedence || compareEnds(a, b);
+/** Above every precedence there is, so that what is left of it has the same number of digits. */
+const precedenceBound = 500_000;
+
+/** Sorts in the order in which intentions are listed and tried: the most exact first, then by their ends. */
+export function intentionOrderKey({
+  Precedence,
+  SourceNS,
+  SourceName,
+  DestinationNS,
+  DestinationName,
+  ID,
+}: Intention): string {
+  return [precedenceBound - Precedence, SourceNS, SourceName, DestinationNS, DestinationName, ID].join('\0');
 }
 
-function compareEnds(a: IntentionEnds, b: IntentionEnds): number {
-  for (const field of ['SourceNS', 'SourceName', 'DestinationNS', 'DestinationName'] as const) {
-    if (a[field] !== b[field]) return a[field] < b[field] ? -1 : 1;
-  }
-  return 0;
+/** The same for two between the same services: names are compared without regard to case, as everywhere in the state. */
+export function intentionEndsKey({ SourceNS, SourceName, DestinationNS, DestinationName }: IntentionEnds): string {
+  return JSON.stringify([SourceNS, SourceName, DestinationNS, DestinationName].map((name) => name.toLowerCase()));
 }
 
-/** Whether two are between the same services: names are compared without regard to case, as everywhere in the state. */
+/** Whether two have the same {@link intentionEndsKey}, without making it. */
 export function sameIntentionEnds(a: IntentionEnds, b: IntentionEnds): boolean {
   return (['SourceNS', 'SourceName', 'DestinationNS', 'DestinationName'] as const).every(
     (field) => a[field].toLowerCase() === b[field].toLowerCase(),

@@ -2,6 +2,7 @@
  * `service-intentions`: the config entry in which newer versions say who may talk to one service. Here it is a view of
  * the intentions to that service, which stay the only record, because servers of 1.8 can read nothing else.
  */
+import { sorting } from '../lib/index.ts';
 import {
   defaultNamespace,
   type Intention,
@@ -83,19 +84,23 @@ function hasEntry({ SourceNS, DestinationNS }: IntentionEnds): boolean {
   return SourceNS === defaultNamespace && DestinationNS === defaultNamespace;
 }
 
-/** The entries that these intentions amount to, by name. */
-export function serviceIntentionsOf(all: readonly Intention[]): readonly Readonly<Record<string, unknown>>[] {
+/** The work of putting together the intentions of each entry, by the names of those. */
+export function* groupingIntentions(all: readonly Intention[]): Generator<void, readonly (readonly Intention[])[]> {
   const groups = new Map<string, Intention[]>();
-  for (const one of all.filter(hasEntry)) {
+  for (const one of all) {
+    yield;
+    if (!hasEntry(one)) continue;
     const name = one.DestinationName.toLowerCase();
     const group = groups.get(name);
     if (group === undefined) groups.set(name, [one]);
     else group.push(one);
   }
-  return [...groups].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, group]) => entryView(group));
+  const names = yield* sorting([...groups.keys()], (a, b) => (a < b ? -1 : 1));
+  return names.map((name) => groups.get(name)!);
 }
 
-function entryView(intentions: readonly Intention[]): Readonly<Record<string, unknown>> {
+/** The entry that the intentions to one service amount to. */
+export function serviceIntentionsView(intentions: readonly Intention[]): Readonly<Record<string, unknown>> {
   const [first] = intentions;
   const shared = intentions.every(({ Meta }) => sameMeta(Meta, first?.Meta ?? null));
   const metaView = (name: string, meta: Intention['Meta'] | undefined): object =>

@@ -2,16 +2,19 @@
  * Intention: create, update or delete one. Source and destination together are unique; what an update leaves out is
  * gone, but for the time of creation.
  */
+import { frozenList } from '../lib/index.ts';
 import {
   CallError,
-  compareIntentions,
   type Intention,
+  type IntentionEnds,
+  intentionEndsKey,
+  intentionOrderKey,
   type IntentionRequest,
   intentionText,
-  sameIntentionEnds,
   wildcard,
 } from '../model/index.ts';
 import type { IndexRows } from './index-rows.ts';
+import { OrderedMap } from './ordered-map.ts';
 import { RowTable } from './row-table.ts';
 import type { Answer } from './answer.ts';
 import type { Transaction } from './transaction.ts';
@@ -22,18 +25,23 @@ type WatchList = string[] | undefined;
 /** The intentions, with what can be asked about them. */
 export class IntentionTable {
   readonly #table: RowTable<Intention>;
-  #sorted: { readonly of: readonly Intention[]; readonly list: readonly Intention[] } | undefined;
+  /** By {@link intentionOrderKey}. */
+  readonly #ordered = new OrderedMap<Intention>();
+  #list: readonly Intention[] | undefined;
 
   constructor(rows: IndexRows) {
-    this.#table = new RowTable('connect-intentions', rows, ({ ID }) => ID.toLowerCase());
+    this.#table = new RowTable<Intention>('connect-intentions', rows, ({ ID }) => ID.toLowerCase(), intentionEndsKey);
   }
 
   /** All of them, the most exact first; the same array until one changes. */
   list(watch?: WatchList): Answer<readonly Intention[]> {
-    const { list } = this.#table;
     watch?.push(this.#table.watchKey);
-    if (this.#sorted?.of !== list) this.#sorted = { of: list, list: Object.freeze(list.toSorted(compareIntentions)) };
-    return { index: this.#table.index, result: this.#sorted.list };
+    return { index: this.#table.index, result: (this.#list ??= frozenList(this.#ordered.values())) };
+  }
+
+  /** The one between the same services, if any. */
+  between(ends: IntentionEnds): Intention | undefined {
+    return this.#table.getByName(intentionEndsKey(ends));
   }
 
   /** @throws CallError when the id is not a UUID. */
@@ -62,7 +70,7 @@ export class IntentionTable {
 
   /** A row of a snapshot, as it is. */
   restore(tx: Transaction, intention: Intention): void {
-    this.#table.put(tx, Object.freeze(intention));
+    this.#write(tx, intention.ID, intention);
   }
 
   apply(tx: Transaction, { Op, Intention: wanted }: IntentionRequest): void {
@@ -71,7 +79,7 @@ export class IntentionTable {
       case 'update':
         return this.#set(tx, wanted);
       case 'delete':
-        return this.#table.remove(tx, (wanted.ID ?? '').toLowerCase());
+        return this.#write(tx, wanted.ID ?? '', undefined);
       default:
         throw new CallError(`Invalid Intention operation '${Op as string}'`);
     }
@@ -91,11 +99,25 @@ export class IntentionTable {
       intention.CreateIndex = before.CreateIndex;
       intention.CreatedAt = before.CreatedAt;
     }
-    const twin = this.#table.list.find((other) => sameIntentionEnds(other, intention));
+    const twin = this.between(intention);
     if (twin !== undefined && twin.ID !== intention.ID) {
       throw new CallError(`duplicate intention found: ${intentionText(twin)}`);
     }
-    this.#table.put(tx, Object.freeze(intention));
+    this.#write(tx, intention.ID, intention);
+  }
+
+  #write(tx: Transaction, id: string, intention: Intention | undefined): void {
+    const before = this.#table.get(id.toLowerCase());
+    if (intention === undefined) this.#table.remove(tx, id.toLowerCase());
+    else this.#table.put(tx, Object.freeze(intention));
+    this.#reorder(before, intention);
+    tx.onRollback(() => this.#reorder(intention, before));
+  }
+
+  #reorder(from: Intention | undefined, to: Intention | undefined): void {
+    if (from !== undefined) this.#ordered.delete(intentionOrderKey(from));
+    if (to !== undefined) this.#ordered.set(intentionOrderKey(to), to);
+    if (from !== to) this.#list = undefined;
   }
 }
 

@@ -8,6 +8,7 @@ import {
   type ServiceIntentions,
   serviceIntentionsKind,
   serviceIntentionsProblem,
+  serviceIntentionsView,
 } from '../../model/index.ts';
 import { type Answer, badRequest, type Header, HttpError, json, text } from '../answer.ts';
 import type { Api } from '../api.ts';
@@ -68,7 +69,8 @@ async function read(api: Api, request: ApiRequest): Promise<Answer> {
   const { Kind, Name } = parts(request);
   if (Kind === serviceIntentionsKind) {
     const { entries, headers } = await readServiceIntentions(api, options, Name, signal);
-    return Name === undefined ? json(request, entries, headers) : one(request, { Kind, Name }, entries[0], headers);
+    if (Name === undefined) return jsonList(request, entries, serviceIntentionsView, headers);
+    return one(request, { Kind, Name }, entries[0] && serviceIntentionsView(entries[0]), headers);
   }
   if (Name === undefined) {
     const reply = await api.caller.call('ConfigEntry.List', { ...options.query, Kind }, signal);

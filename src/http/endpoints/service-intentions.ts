@@ -2,17 +2,20 @@
 import {
   changesTo,
   defaultNamespace,
+  groupingIntentions,
+  type Intention,
   type intentionsOf,
   intentionsTo,
-  serviceIntentionsOf,
   type WriteRequest,
 } from '../../model/index.ts';
+import { inTurns } from '../../ports/index.ts';
 import type { Header } from '../answer.ts';
 import type { Api } from '../api.ts';
 import { metaHeaders, type ReadOptions } from '../read-options.ts';
 
 interface Read {
-  readonly entries: readonly object[];
+  /** The intentions of each entry. */
+  readonly entries: readonly (readonly Intention[])[];
   readonly headers: readonly Header[];
 }
 
@@ -25,13 +28,16 @@ export async function readServiceIntentions(
 ): Promise<Read> {
   if (name === undefined) {
     const reply = await api.caller.call('Intention.List', query, signal);
-    return { entries: serviceIntentionsOf(reply.Intentions), headers: metaHeaders(reply, null) };
+    return {
+      entries: await inTurns(api.clock, groupingIntentions(reply.Intentions)),
+      headers: metaHeaders(reply, null),
+    };
   }
   // Takes the right to read the destination, where a list shows in part what the rights allow.
   const Match = { Type: 'destination' as const, Entries: [{ Namespace: defaultNamespace, Name: name }] };
   const reply = await api.caller.call('Intention.Match', { ...query, Match }, signal);
-  const entries = serviceIntentionsOf(intentionsTo(name, reply.Matches[0] ?? []));
-  return { entries, headers: metaHeaders(reply, null) };
+  const intentions = intentionsTo(name, reply.Matches[0] ?? []);
+  return { entries: intentions.length === 0 ? [] : [intentions], headers: metaHeaders(reply, null) };
 }
 
 /** Makes these the only intentions to a service. Where it fails half way, the same request once more completes it. */

@@ -7,7 +7,7 @@ import {
   type Intention,
   type TxnOp,
 } from '../../model/index.ts';
-import type { Clock } from '../../ports/index.ts';
+import { type Clock, inTurns } from '../../ports/index.ts';
 import { sameRecord, type StateStore } from '../../state/index.ts';
 import type { CommandLog } from '../command-log.ts';
 import type { Primary } from '../primary.ts';
@@ -108,7 +108,7 @@ async function* untilAllFit<T>(
 }
 
 export function intentions(parts: Parts): Followed {
-  const { primary, store, log } = parts;
+  const { primary, store, log, clock } = parts;
   return copying<Intention, Intention>(
     {
       what: 'intentions',
@@ -122,11 +122,9 @@ export function intentions(parts: Parts): Followed {
       async *commands({ changed, gone }, question, signal) {
         if (gone.length > 0) await requireRights(primary, question, [intentionRight], signal);
         const Datacenter = primary.datacenter;
-        const isGone = new Set(gone);
-        // Source and destination together are unique, and may have been exchanged between two.
-        const inTheWay = here(store, changed).filter((one) => !isGone.has(one));
+        const inTheWay = await inTurns(clock, displaced(store, changed));
         const ops: readonly TxnOp[] = [
-          ...[...gone, ...inTheWay].map(
+          ...[...new Set([...gone, ...inTheWay])].map(
             ({ ID }) => ({ Intention: { Datacenter, Op: 'delete', Intention: { ID } } }) as const,
           ),
           ...changed.map((one) => ({ Intention: { Datacenter, Op: 'update', Intention: one } }) as const),
@@ -144,15 +142,15 @@ export function intentions(parts: Parts): Followed {
   );
 }
 
-/** Intentions here whose ends another one is to get. */
-function here(store: StateStore, changed: readonly Intention[]): readonly Intention[] {
-  const endsOf = ({ SourceNS, SourceName, DestinationNS, DestinationName }: Intention): string =>
-    JSON.stringify([SourceNS, SourceName, DestinationNS, DestinationName]).toLowerCase();
-  const wanted = new Map(changed.map((one) => [endsOf(one), one]));
-  return store.intentions.list().result.filter((one) => {
-    const next = wanted.get(endsOf(one));
-    return next !== undefined && next.ID.toLowerCase() !== one.ID.toLowerCase();
-  });
+/** Intentions here whose ends another one is to get: those are unique, and may have been exchanged between two. */
+function* displaced(store: StateStore, changed: readonly Intention[]): Generator<void, readonly Intention[]> {
+  const inTheWay: Intention[] = [];
+  for (const next of changed) {
+    const one = store.intentions.between(next);
+    if (one !== undefined && one.ID.toLowerCase() !== next.ID.toLowerCase()) inTheWay.push(one);
+    yield;
+  }
+  return inTheWay;
 }
 
 export function federationStates(parts: Parts): Followed {

@@ -8,7 +8,7 @@ import { meta, start, stopAll } from '../harness.ts';
 
 afterEach(stopAll);
 
-const names = Array.from({ length: 3_000 }, (_, at) => `name-${at}`);
+const names = Array.from({ length: 3_000 }, (_, at) => `name-${String(at).padStart(4, '0')}`);
 const Coord = { Vec: [0.5], Error: 1.5, Adjustment: 0, Height: 0.25 };
 const instance = (Node: string) => ({
   Node: { Node, TaggedAddresses: null, Meta: null },
@@ -45,6 +45,12 @@ describe.each([false, true])('written in turns, as it would be at once; pretty: 
   test.each(lists)('%s', (path, method, field, record) =>
     expectInTurns(path, { [method]: () => ({ ...meta, DNS: { TTL: '' }, [field]: names.map(record) }) }),
   );
+
+  test('config/service-intentions', () => {
+    const ends = { SourceNS: 'default', SourceName: 'web', DestinationNS: 'default' };
+    const Intentions = names.toReversed().map((DestinationName) => ({ ...ends, DestinationName, Meta: null }));
+    return expectInTurns('config/service-intentions', { 'Intention.List': () => ({ ...meta, Intentions }) });
+  });
 
   test('agent/members', () =>
     expectInTurns('agent/members', {}, { members: () => names.map((Name) => ({ Name, Tags: {} })) }));
