@@ -58,6 +58,8 @@ const memoryFigure = (where: string): Figure => ({
   goal: 1,
 });
 
+const ownMemoryFigure: Figure = { name: 'server: of that, without pages of the program', unit: 'MB', less: true };
+
 export async function measurePeer(context: Context): Promise<Section> {
   const peer = consulOrReason(context.root);
   const title = 'Portolan and Consul';
@@ -143,7 +145,10 @@ async function measureServers(subjects: readonly Subject[], extent: Extent, note
     for (const subject of running) await fillFew(subject);
     const few = readLoads('server', clientsOfServer, 'web', goals);
     await measureLoads(running, Object.values(few), extent, note);
-    for (const subject of running) note(memoryFigure('server'), subject.name, subject.residentBytes() / 1e6);
+    for (const subject of running) {
+      note(memoryFigure('server'), subject.name, subject.residentBytes() / 1e6);
+      note(ownMemoryFigure, subject.name, subject.residentBytes('RssAnon') / 1e6);
+    }
     const where = `server, ${extent.services} services of ${extent.services * 5}`;
     for (const subject of running) {
       progress(`${where}: filling ${subject.name}`);

@@ -182,9 +182,13 @@ export class RunningSubject {
     return json<T>(this.target, 'POST', path, body);
   }
 
-  /** Resident memory now, bytes. */
-  residentBytes(): number {
-    return Number(/^VmRSS:\s+(\d+) kB/m.exec(readFileSync(`/proc/${this.pid}/status`, 'utf8'))?.[1]) * 1024;
+  /**
+   * Resident memory now, bytes.
+   * @param part `RssAnon` leaves out the pages of the program's files, which processes share and the kernel may drop.
+   */
+  residentBytes(part: 'VmRSS' | 'RssAnon' = 'VmRSS'): number {
+    const status = readFileSync(`/proc/${this.pid}/status`, 'utf8');
+    return Number(new RegExp(`^${part}:\\s+(\\d+) kB`, 'm').exec(status)?.[1]) * 1024;
   }
 
   /** Processor time used so far, all threads, ms. */
