@@ -1,4 +1,5 @@
 /** What is wrong with the services and checks of configuration files, told before any of them is registered. */
+import { WideSet } from '../lib/index.ts';
 import {
   type CheckDefinition,
   checkDefinitionProblem,
@@ -34,7 +35,7 @@ export function* findingProblem(
   scripts: boolean,
   isKnown: (serviceId: string) => boolean,
 ): Generator<void, DefinitionProblem | undefined> {
-  const ids = new Set<string>();
+  const ids = new WideSet<string>();
   for (const [index, service] of services.entries()) {
     const problem =
       serviceDefinitionProblem(service) ??

@@ -5,6 +5,7 @@
  */
 import { CheckTypeError, type Checks } from '../checks/index.ts';
 import { AgentRequestError } from '../http/index.ts';
+import { WideSet } from '../lib/index.ts';
 import {
   type CheckDefinition,
   checkDefinitionProblem,
@@ -397,13 +398,13 @@ export class Registry {
     await this.#readStates();
     this.#antiEntropy.pause();
     try {
-      const keptServices = new Set<string>();
+      const keptServices = new WideSet<string>();
       await visitInTurns(this.#clock, services, ({ id, name, connect }) => {
         const serviceId = id || name;
         keptServices.add(serviceId);
         if (connect?.sidecarService !== undefined) keptServices.add(sidecarIdOf(serviceId));
       });
-      const keptChecks = new Set<string | undefined>();
+      const keptChecks = new WideSet<string | undefined>();
       await visitInTurns(this.#clock, checks, ({ id, name }) => keptChecks.add(id || name));
       // Nothing here waits for others, so thousands of definitions would be one long turn.
       const paced = pacer(this.#clock);

@@ -18,5 +18,5 @@ export { compatibleVersion, portolanRevision, portolanVersion } from './version.
 export { Crc64 } from './crc64.ts';
 export { crc32 } from './crc32.ts';
 export { numberOfName, WideWeakMap } from './wide-weak-map.ts';
-export { WideMap } from './wide-map.ts';
+export { WideMap, WideSet } from './wide-map.ts';
 export { frozenList } from './frozen-list.ts';

@@ -2,6 +2,7 @@
  * What lists of a whole datacenter show: a short line for each service and node. A datacenter of ten thousand services
  * has a hundred times as much in its records, and a page asks anew after each change.
  */
+import { WideSet } from '../lib/index.ts';
 import type { CheckServiceNode, HealthCheck, NodeInfo } from './catalog.ts';
 import type { DCSpecificRequest, QueryMeta } from './query.ts';
 
@@ -43,7 +44,7 @@ const namesMax = 3;
 /** Yields after each record, of which there may be many. */
 export function* summarizingService(instances: readonly CheckServiceNode[]): Generator<void, ServiceSummary> {
   const tags = new Set<string>();
-  const nodes = new Set<string>();
+  const nodes = new WideSet<string>();
   const trouble = { Critical: 0, Warning: 0 };
   for (const { Node, Service, Checks } of instances) {
     for (const tag of Service.Tags ?? []) tags.add(tag);
@@ -62,8 +63,10 @@ export function* summarizingService(instances: readonly CheckServiceNode[]): Gen
 
 /** Yields after each record, of which there may be many. */
 export function* summarizingNode({ Node, Address, Services, Checks }: NodeInfo): Generator<void, NodeSummary> {
-  const names = new Set<string>();
+  const names = new WideSet<string>();
+  const first: string[] = [];
   for (const { Service } of Services ?? []) {
+    if (first.length < namesMax && !names.has(Service)) first.push(Service);
     names.add(Service);
     yield;
   }
@@ -76,7 +79,7 @@ export function* summarizingNode({ Node, Address, Services, Checks }: NodeInfo):
     Node,
     Address,
     Instances: (Services ?? []).length,
-    Services: Object.freeze([...names].slice(0, namesMax)),
+    Services: Object.freeze(first),
     ServiceCount: names.size,
     ...trouble,
   });

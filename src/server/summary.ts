@@ -2,7 +2,7 @@
  * What lists of the whole catalog show, made in turns of the event loop of one moment's records. Each line is made once
  * of what it is about, so a change costs the lines it touches, and asking again costs nothing.
  */
-import { frozenList, numberOfName, WideWeakMap } from '../lib/index.ts';
+import { frozenList, numberOfName, WideMap, WideWeakMap } from '../lib/index.ts';
 import {
   type CheckServiceNode,
   type NodeInfo,
@@ -38,10 +38,7 @@ export function instancesOf(clock: Clock, sources: SummarySources): Instances | 
 
 function* summarizing(sources: SummarySources): Generator<void, Summary> {
   const Services: ServiceSummary[] = [];
-  const seen = new Set<Instances>();
   for (const instances of yield* inOrder(sources)) {
-    if (seen.has(instances)) continue;
-    seen.add(instances);
     const number = instances[0]?.Service.ModifyIndex ?? 0;
     Services.push(yield* rememberMade(services, instances, number, summarizingService));
   }
@@ -63,16 +60,20 @@ function* listing(sources: SummarySources): Generator<void, Instances> {
   return frozenList(all);
 }
 
-/** The instances of each name. */
+/** The instances of each service, where the first of the ways stands in which its name is written. */
 function* inOrder({ names, services: byKey }: SummarySources): Generator<void, readonly Instances[]> {
-  const known = new Map<string, Instances>();
+  const known = new WideMap<string, { instances: Instances | null }>();
   for (const [key, instances] of byKey) {
-    known.set(key, instances);
+    known.add(key, { instances });
     yield;
   }
   const ordered: Instances[] = [];
   for (const [name] of names) {
-    ordered.push(known.get(name.toLowerCase()) ?? []);
+    const service = known.get(name.toLowerCase());
+    if (service?.instances) {
+      ordered.push(service.instances);
+      service.instances = null;
+    }
     yield;
   }
   return ordered;

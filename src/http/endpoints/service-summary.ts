@@ -1,7 +1,7 @@
 /** What the UI's list shows of a service: how many instances, how they are. */
-import { sorting } from '../../lib/index.ts';
+import { sorting, WideMap } from '../../lib/index.ts';
 import type { GatewayService, ServiceInfo } from '../../model/index.ts';
-import { type Clock, inTurns, visitInTurns } from '../../ports/index.ts';
+import { type Clock, inTurns, selecting, visitInTurns } from '../../ports/index.ts';
 
 /** Service metadata that says which tool registered it. */
 const externalSourceKey = 'external-source';
@@ -11,8 +11,9 @@ interface Summary {
   kind: string;
   readonly tags: Set<string>;
   readonly nodes: string[];
-  readonly proxyFor: Set<string>;
-  readonly externalSources: Set<string>;
+  /** Made when they get something: few have any, and there may be 100,000 services. */
+  proxyFor: Set<string> | null;
+  externalSources: Set<string> | null;
   readonly addresses: string[];
   readonly checks: { passing: number; warning: number; critical: number };
 }
@@ -33,14 +34,14 @@ export async function summarizeServices(
   dump: readonly ServiceInfo[],
   ingressName: (service: string) => string,
 ): Promise<readonly ServiceLine[]> {
-  const summaries = new Map<string, Summary>();
+  const summaries = new WideMap<string, Summary>();
   const linked = new Set<GatewayService>();
   const summaryOf = (name: string): Summary => {
     let summary = summaries.get(name);
     if (summary === undefined) {
       const checks = { passing: 0, warning: 0, critical: 0 };
-      const sets = { tags: new Set<string>(), proxyFor: new Set<string>(), externalSources: new Set<string>() };
-      summaries.set(name, (summary = { name, kind: '', nodes: [], addresses: [], checks, ...sets }));
+      const sets = { tags: new Set<string>(), proxyFor: null, externalSources: null };
+      summaries.add(name, (summary = { name, kind: '', nodes: [], addresses: [], checks, ...sets }));
     }
     return summary;
   };
@@ -54,17 +55,19 @@ export async function summarizeServices(
     summary.kind = Service.Kind;
     summary.nodes.push(Node.Node);
     for (const tag of Service.Tags ?? []) summary.tags.add(tag);
-    if (Service.Kind === 'connect-proxy') summary.proxyFor.add(Service.Proxy.DestinationServiceName ?? '');
+    if (Service.Kind === 'connect-proxy')
+      (summary.proxyFor ??= new Set()).add(Service.Proxy.DestinationServiceName ?? '');
     const source = Service.Meta?.[externalSourceKey];
-    if (source) summary.externalSources.add(source);
+    if (source) (summary.externalSources ??= new Set()).add(source);
     for (const { Status } of Checks) {
       if (Status === 'passing' || Status === 'warning' || Status === 'critical') summary.checks[Status]++;
     }
   });
-  return await inTurns(clock, viewing([...summaries.values()]));
+  return await inTurns(clock, viewing(summaries.values()));
 }
 
-function* viewing(summaries: readonly Summary[]): Generator<void, readonly ServiceLine[]> {
+function* viewing(all: Iterable<Summary>): Generator<void, readonly ServiceLine[]> {
+  const summaries = yield* selecting(all, () => true);
   const views: ServiceLine[] = [];
   for (const summary of yield* sorting(summaries, (a, b) => (a.name < b.name ? -1 : 1))) {
     views.push(view(summary, yield* sorting(summary.nodes, (a, b) => (a < b ? -1 : a > b ? 1 : 0))));
@@ -96,7 +99,7 @@ function view(summary: Summary, nodes: readonly string[]): ServiceLine {
   };
 }
 
-function orNull(list: Iterable<string>): readonly string[] | null {
-  const sorted = [...list].sort();
+function orNull(list: Iterable<string> | null): readonly string[] | null {
+  const sorted = [...(list ?? [])].sort();
   return sorted.length === 0 ? null : sorted;
 }

@@ -3,6 +3,7 @@
  * servers cannot tell it, or this token may not see everything, it is made of the records that it may see. The names of
  * this host's containers come along: a page has few connections, and those that wait hold them.
  */
+import { WideMap } from '../../lib/index.ts';
 import {
   type CheckServiceNode,
   type NodeInfo,
@@ -101,10 +102,10 @@ async function summaryOfRecords(
 }
 
 function* summarizing(all: readonly CheckServiceNode[], nodes: readonly NodeInfo[]): Generator<void, Summary> {
-  const byName = new Map<string, CheckServiceNode[]>();
+  const byName = new WideMap<string, CheckServiceNode[]>();
   for (const instance of all) {
     const list = byName.get(instance.Service.Service);
-    if (list === undefined) byName.set(instance.Service.Service, [instance]);
+    if (list === undefined) byName.add(instance.Service.Service, [instance]);
     else list.push(instance);
     yield;
   }

@@ -54,6 +54,14 @@ describe('the summary of a datacenter', () => {
   });
 });
 
+test('a service whose name is written in two ways has each instance once in the dump', async () => {
+  await put('a', 'web', 'web-1');
+  await put('b', 'Web', 'web-2');
+  const { Nodes } = await single.call('Internal.ServiceDump', {});
+  expect(Nodes.map(({ Service }) => Service.ID)).toEqual(['web-1', 'web-2']);
+  expect((await single.call('Internal.Summary', {})).Services).toMatchObject([{ Instances: 2 }]);
+});
+
 test.each(['Internal.ServiceDump', 'Internal.Summary'] as const)(
   '%s reads many services in turns, and all of one moment',
   async (method) => {
