@@ -1,5 +1,5 @@
 // Intentions are kept in their order and by their ends, so that neither a write nor a list goes through all of them.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { type Intention, intentionPrecedence, type IntentionRequest } from '../../../src/model/index.ts';
 import { StateStore } from '../../../src/state/index.ts';
