@@ -248,7 +248,9 @@ describe.each([
         if (answered !== sequence) throw new Error(`ping ${sequence} has no answer; seed ${fuzzSeed}`);
         await turn();
         const nowMs = threadMs();
-        if (nowMs - busyMs > longest.ms) Object.assign(longest, { ms: nowMs - busyMs, at: sequence });
+        // The first turn compiles the member and the fuzzer: that tells of the machine, not of the packets.
+        const tookMs = sequence === 1 ? 0 : nowMs - busyMs;
+        if (tookMs > longest.ms) Object.assign(longest, { ms: tookMs, at: sequence });
         busyMs = nowMs;
       }
       collect();
