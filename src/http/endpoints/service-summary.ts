@@ -67,6 +67,7 @@ export async function summarizeServices(
 }
 
 function* viewing(all: Iterable<Summary>): Generator<void, readonly ServiceLine[]> {
+  // Even to make a list of them takes turns.
   const summaries = yield* selecting(all, () => true);
   const views: ServiceLine[] = [];
   for (const summary of yield* sorting(summaries, (a, b) => (a.name < b.name ? -1 : 1))) {
