@@ -80,6 +80,12 @@ class Pool {
     });
   }
 
+  /** Kills all agents but one. */
+  async clear(kept: RealMember): Promise<void> {
+    const all = [...this.#clusters.real.members, ...this.#clusters.ours.members];
+    await Promise.all(all.filter((member) => member !== kept).map(({ program }) => program.kill()));
+  }
+
   async close(): Promise<void> {
     await Promise.all([this.#clusters.real.close(), this.#clusters.ours.close()]);
   }
@@ -458,6 +464,9 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
       server = pool.start('real', 'server', serverAddress, { server: true, bootstrap_expect: 1 });
       await pool.ready(server);
     }, testLimitMs);
+
+    // The agents of a test that failed would keep their addresses from the next ones.
+    afterEach(() => pool.clear(server));
 
     afterAll(async () => {
       await pool.close();

@@ -195,6 +195,22 @@ describe.each(seeds)('seed %i', (seed) => {
     await cluster.untilAllSee([first, back, eagerBack], [first, back, eagerBack], memberStatus.alive);
   });
 
+  test('who comes back through a member that knows of its leave only by hearsay is alive there', async () => {
+    const cluster = new SerfCluster(seed);
+    const [witness, absent, leaver] = (await cluster.startPool(3)) as [SimMember, SimMember, SimMember];
+    await cluster.clock.advance(2_000);
+    cluster.crash(absent);
+    await cluster.leave(leaver);
+    await cluster.untilAllSee([witness], [leaver], memberStatus.left);
+    await cluster.clock.advance(60_000);
+    const restarted = await cluster.start(absent.name);
+    await cluster.untilAllSee([restarted], [witness], memberStatus.alive);
+    cluster.crash(witness);
+    const back = await cluster.start(leaver.name, { rejoinAfterLeave: true });
+    await cluster.untilAllSee([back], [restarted], memberStatus.alive);
+    await cluster.untilAllSee([restarted], [back], memberStatus.alive, 5_000);
+  });
+
   test('keys are rotated without a moment of deafness', async () => {
     const old = Buffer.alloc(32, 1);
     const next = Buffer.alloc(32, 2).toString('base64');

@@ -605,6 +605,8 @@ class SerfMember implements Serf {
       this.#logger.info(`serf: Attempting re-join to previously known node: ${name}: ${address}`);
       const { joined } = await this.#joinNext(() => this.#memberlist.join([`${name}/${address}`]));
       if (joined > 0) {
+        // The peers do not say so. A member that has only heard of our leave then shows us as leaving, and as left once we fail.
+        if (this.#state === 'alive') this.#intents.sayJoined();
         this.#logger.info(`serf: Re-joined to previously known node: ${name}: ${address}`);
         return;
       }
