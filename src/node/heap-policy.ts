@@ -55,22 +55,19 @@ const cleanUpOnce: Readonly<Record<string, string>> = {
 };
 
 /**
- * By how much a small heap may grow between two collections where pauses come first (percent). Left to itself V8 collects
- * five times while 100,000 tokens come in.
+ * By how much a fast heap may grow between two collections of everything (percent); V8 would allow 100 to 300 by the load.
+ * It is the same for every size: V8 works its limit out again between collections, and when that falls below what the heap
+ * holds by then, it marks all that is left in one pause (60 to 115 ms with 80 MB, against 15 to 30).
  */
-const steadyGrowthPercent = 300;
+const growthPercent = 100;
 
-/**
- * V8 goes through the whole heap for each 64 MB of buffers, however large the heap is: several times for one long list
- * that comes from another server. That of Node.js 24 can count buffers as part of the heap instead. It would then let
- * the heap grow fourfold between two collections, so that is held to twofold.
- */
-export function growthFlags(nodeMajor: number, heldBytes: number, aim: HeapAim): readonly string[] {
-  const countsBuffers = nodeMajor === 24 && (aim === 'short pauses' || heldBytes > thriftyBytesMax);
-  const isRoomy = aim === 'short pauses' && heldBytes <= thriftyBytesMax;
-  const growth = `--heap-growing-percent=${isRoomy ? steadyGrowthPercent : countsBuffers ? 100 : 0}`;
-  if (nodeMajor !== 24) return [growth];
-  return [`--${countsBuffers ? '' : 'no-'}external-memory-accounted-in-global-limit`, growth];
+/** What V8 is told of a mode. */
+export function flagsOf(mode: HeapMode, nodeMajor: number): readonly string[] {
+  const isFast = mode === 'fast';
+  const flags = [`--${isFast ? 'no-' : ''}optimize-for-size`, `--heap-growing-percent=${isFast ? growthPercent : 0}`];
+  // V8 goes through the whole heap for each 64 MB of buffers, however large the heap is: several times for one long list
+  // that comes from another server. That of Node.js 24 can count buffers as part of the heap instead.
+  return nodeMajor === 24 ? [...flags, `--${isFast ? '' : 'no-'}external-memory-accounted-in-global-limit`] : flags;
 }
 
 /** Decides by what each look shows; begins small. */
@@ -131,13 +128,8 @@ export function followLoad(aim: HeapAim): void {
     const young = v8.getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space');
     const { used_heap_size: heldBytes } = v8.getHeapStatistics();
     const mayGrow = mayYoungGrow(young?.space_size ?? 0, heldBytes);
-    const flags = [
-      aim === 'little memory' && policy.modeWith(heldBytes) === 'small'
-        ? '--optimize-for-size'
-        : '--no-optimize-for-size',
-      `--semi-space-growth-factor=${mayGrow ? 2 : 1}`,
-      ...growthFlags(nodeMajor, heldBytes, aim),
-    ];
+    const mode = aim === 'short pauses' ? 'fast' : policy.modeWith(heldBytes);
+    const flags = [...flagsOf(mode, nodeMajor), `--semi-space-growth-factor=${mayGrow ? 2 : 1}`];
     for (const flag of flags) if (!inForce.includes(flag)) v8.setFlagsFromString(flag);
     inForce = flags;
   };

@@ -6,8 +6,8 @@ import {
   busyShare,
   calmLooks,
   calmShare,
+  flagsOf,
   followLoad,
-  growthFlags,
   HeapPolicy,
   mayYoungGrow,
   refillMs,
@@ -66,19 +66,11 @@ test('the young generation grows with what the heap holds', () => {
   expect([1, 20, 100, 300, 2_000].map(growsTo)).toEqual([16, 16, 16, 32, 32]);
 });
 
-test('buffers count as part of a large heap, where V8 knows how', () => {
+test('buffers count as part of a fast heap, where V8 knows how', () => {
   const counted = '--external-memory-accounted-in-global-limit';
-  expect(growthFlags(24, thriftyBytesMax + 1, 'little memory')).toContain(counted);
-  expect(growthFlags(24, thriftyBytesMax, 'little memory')).not.toContain(counted);
-  expect(growthFlags(20, thriftyBytesMax + 1, 'little memory')).toEqual(['--heap-growing-percent=0']);
-});
-
-test('for short pauses a small heap has room to grow, and a large one no more than others', () => {
-  expect(growthFlags(20, thriftyBytesMax, 'short pauses')).toEqual(['--heap-growing-percent=300']);
-  for (const major of [20, 24]) {
-    const large = thriftyBytesMax + 1;
-    expect(growthFlags(major, large, 'short pauses')).toEqual(growthFlags(major, large, 'little memory'));
-  }
+  expect(flagsOf('fast', 24)).toContain(counted);
+  expect(flagsOf('small', 24)).not.toContain(counted);
+  expect(flagsOf('fast', 20)).not.toContain(counted);
 });
 
 test('thrift ends at once when everything is collected again and again', () => {
@@ -146,6 +138,20 @@ describe('while V8 runs', () => {
     vi.advanceTimersByTime(60_000);
     const flags = given.mock.calls.map(([flag]) => flag);
     expect(flags.filter((flag) => flag.endsWith('optimize-for-size'))).toEqual(['--no-optimize-for-size']);
+  });
+
+  test('a fast heap that grows is not given less room on the way', () => {
+    vi.clearAllTimers();
+    given.mockClear();
+    const statistics = v8.getHeapStatistics();
+    const holding = vi.spyOn(v8, 'getHeapStatistics');
+    followLoad('short pauses');
+    for (const heldBytes of [1, thriftyBytesMax, thriftyBytesMax * 2, thriftyBytesMax * 20]) {
+      holding.mockReturnValue({ ...statistics, used_heap_size: heldBytes });
+      vi.advanceTimersToNextTimer();
+    }
+    const flags = given.mock.calls.map(([flag]) => flag);
+    expect(flags.filter((flag) => flag.startsWith('--heap-growing-percent'))).toEqual(['--heap-growing-percent=100']);
   });
 
   test('each collection decides anew, not only each look', () => {
