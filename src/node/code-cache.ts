@@ -18,11 +18,11 @@ import {
 
 /**
  * What a small source's code is sealed with, so that it comes back only whole and for this source: source and code once
- * more. Loading node:crypto for a digest would take longer than the code saves.
+ * more. Loading node:crypto for a checksum would take longer than the code saves.
  */
 const smallSourceBytesMax = 128 * 1024;
-/** Of SHA-256, which seals the code of larger ones. */
-const digestBytes = 32;
+/** Of the checksum that seals the code of larger ones. */
+const checksumBytes = 16;
 /** Others may read: one user makes the cache of an image, another runs the agent. */
 const fileMode = 0o644;
 const othersMayWrite = 0o022;
@@ -104,14 +104,24 @@ function isFormer(file: string, part: string): boolean {
 
 /** What stands behind the code in its file. */
 function sealOf(source: Uint8Array, code: Uint8Array): readonly Uint8Array[] {
-  if (source.length <= smallSourceBytesMax) return [source, code];
-  return [process.getBuiltinModule('node:crypto').createHash('sha256').update(source).update(code).digest()];
+  return source.length <= smallSourceBytesMax ? [source, code] : [checksum(source, code)];
+}
+
+/**
+ * GMAC under a key that is no secret: it finds damage, and who may write the file is seen to apart. SHA-256 is a tenth of
+ * the agent's start on processors that have no instructions for it.
+ */
+function checksum(source: Uint8Array, code: Uint8Array): Uint8Array {
+  const { createCipheriv } = process.getBuiltinModule('node:crypto');
+  const mac = createCipheriv('aes-128-gcm', Buffer.alloc(16), Buffer.alloc(12)).setAAD(source).setAAD(code);
+  mac.final();
+  return mac.getAuthTag();
 }
 
 /** The code in the file, if its seal is right. */
 function unsealed(kept: Buffer, source: Uint8Array): Buffer | undefined {
   const isSmall = source.length <= smallSourceBytesMax;
-  const codeBytes = isSmall ? (kept.length - source.length) / 2 : kept.length - digestBytes;
+  const codeBytes = isSmall ? (kept.length - source.length) / 2 : kept.length - checksumBytes;
   if (codeBytes <= 0 || !Number.isInteger(codeBytes)) return undefined;
   const code = kept.subarray(0, codeBytes);
   let at = codeBytes;
