@@ -15,11 +15,13 @@ import { LogCompactedError, LogCorruptionError, type LogStore } from './stores.t
 /** A segment is closed when it is this large: small enough to read whole, large enough to be rarely changed. */
 const segmentBytesDefault = 16 * 1024 * 1024;
 
-/**
- * Recent entries kept in memory for followers and for the state machine; older ones are read from the disk. Short writes
- * take about three times as much as they count for: with 4 MB a server has 13,000 of them at hand and 13 MB in use.
- */
+/** Recent entries kept in memory for followers and for the state machine (bytes); older ones are read from the disk. */
 const cacheBytesDefault = 4 * 1024 * 1024;
+/**
+ * And no more of them than this. Under load so few are gone before V8 takes them for old; thousands are all copied twice,
+ * and hold on to the blocks that their bytes share with other buffers until everything is collected.
+ */
+const cacheEntriesMax = 512;
 
 /** One write to the disk takes at most this much, so that the first in the queue does not wait for the last. */
 const batchBytesMax = 4 * 1024 * 1024;
@@ -342,10 +344,12 @@ export class SegmentedLog implements LogStore {
   }
 
   #trimCache(): void {
-    if (this.#cacheBytes <= this.#cacheBytesMax) return;
+    if (this.#cacheBytes <= this.#cacheBytesMax && this.#cache.length <= cacheEntriesMax) return;
     let dropped = 0;
     // Down to half, so that this is done now and then, not for every entry; only what is on the disk may go.
-    while (this.#cacheBytes > this.#cacheBytesMax / 2 && this.#cacheFirst + dropped <= this.#durableIndex) {
+    const isOverHalf = (): boolean =>
+      this.#cacheBytes > this.#cacheBytesMax / 2 || this.#cache.length - dropped > cacheEntriesMax / 2;
+    while (isOverHalf() && this.#cacheFirst + dropped <= this.#durableIndex) {
       this.#cacheBytes -= entryBytes(this.#cache[dropped]!);
       dropped++;
     }

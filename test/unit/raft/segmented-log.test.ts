@@ -67,6 +67,18 @@ test('keeps few megabytes of recent entries in memory, and reads what is older f
   await log.close();
 });
 
+test('keeps few hundred short entries in memory, however little they take', async () => {
+  const disk = realDisk();
+  const log = await SegmentedLog.open({ disk, directory: 'log', logger: quiet });
+  for (let index = 1; index <= 1_000; index += 100) await log.append(entries(index, index + 99));
+  const opened = vi.spyOn(disk, 'open');
+  expect(texts(await log.read(801, 1_000, Infinity))).toEqual(texts(entries(801, 1_000)));
+  expect(opened).toHaveBeenCalledTimes(0);
+  expect(texts(await log.read(1, 100, Infinity))).toEqual(texts(entries(1, 100)));
+  expect(opened).toHaveBeenCalledTimes(1);
+  await log.close();
+});
+
 describe.each([
   ['a real disk', realDisk],
   ['a simulated disk', () => faultyDisk().mount()],
