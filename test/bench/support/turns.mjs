@@ -11,7 +11,11 @@ const nsPerMs = 1e6;
 const keptTurns = 20;
 
 /** Threads that collect garbage beside this one hold nobody up. */
-const workedMs = () => Number(readFileSync('/proc/self/schedstat', 'utf8').split(' ')[0]) / nsPerMs;
+function workedMs() {
+  // The kernel brings the figure up to date when it is asked this; otherwise only with its tick, every 4 ms.
+  process.cpuUsage();
+  return Number(readFileSync('/proc/self/schedstat', 'utf8').split(' ')[0]) / nsPerMs;
+}
 
 let turns = [];
 let collections = [];
