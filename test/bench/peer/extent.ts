@@ -2,7 +2,9 @@
 export interface Extent {
   /** Each figure of a load is the median of so many, the programs taking turns. */
   readonly rounds: number;
-  /** Length of one load, and of the one before them that does not count (s). */
+  /** The same for reads: many short ones, because the speed of a shared machine may halve for some seconds. */
+  readonly readRounds: number;
+  /** Length of one load of reads, and of the one before them that does not count (s). */
   readonly loadS: number;
   readonly warmUpS: number;
   /** Many, because Consul waits a random time before it elects itself. */
@@ -28,7 +30,8 @@ export interface Extent {
 /** Ten minutes beside Consul, and about five for each further program. */
 export const complete: Extent = {
   rounds: 3,
-  loadS: 2,
+  readRounds: 5,
+  loadS: 1,
   warmUpS: 1,
   starts: 21,
   commands: 61,
@@ -45,6 +48,7 @@ export const complete: Extent = {
 /** Says whether it works, in two minutes. */
 export const quick: Extent = {
   rounds: 1,
+  readRounds: 1,
   loadS: 1,
   warmUpS: 1,
   starts: 1,

@@ -41,13 +41,13 @@ export function readLoads(
 export async function measureLoads(
   subjects: readonly RunningSubject[],
   figures: readonly LoadFigure[],
-  { rounds, warmUpS, loadS }: Extent,
+  { readRounds, warmUpS, loadS }: Extent,
   note: Note,
 ): Promise<void> {
   for (const figure of figures) {
     progress(figure.name);
     for (const subject of subjects) await figure.load(subject, warmUpS);
-    for (const subject of takingTurns(subjects, rounds)) {
+    for (const subject of takingTurns(subjects, readRounds)) {
       note(figure, subject.name, (await figure.load(subject, loadS)).perSecond);
     }
   }
