@@ -755,7 +755,13 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
           };
           return Node?.Meta?.['rack'];
         };
-        const seenBefore = await pool.run('real', server, 'members', '-detailed', '-status=alive');
+        // Those of the tests before may be found to have failed meanwhile.
+        const inPool = async (): Promise<unknown> =>
+          (JSON.parse(await ask(server, 'agent/members')) as { Name: string }[]).find(
+            ({ Name }) => Name === 'reloaded',
+          );
+        const seenBefore = await inPool();
+        expect(seenBefore).toMatchObject({ Addr: address, Status: statusNames.indexOf('alive') });
         await waitUntil('the first meta', async () => (await rack()) === 'one');
         const file = join(dirname(agent.data), 'agent.json');
         const config = JSON.parse(readFileSync(file, 'utf8')) as Settings;
@@ -765,7 +771,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
         writeFileSync(file, '{ "node_meta": 5 }');
         expect(await pool.run('real', agent, 'reload')).toMatchObject({ code: 1 });
         expect(await rack()).toBe('two');
-        expect(await pool.run('real', server, 'members', '-detailed', '-status=alive')).toEqual(seenBefore);
+        expect(await inPool()).toEqual(seenBefore);
         expect(server.program.log).not.toContain('EventMemberUpdate: reloaded');
         agent.program.signal('SIGINT');
         expect(await agent.program.ended()).toBe(0);
