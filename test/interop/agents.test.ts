@@ -756,12 +756,13 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
           return Node?.Meta?.['rack'];
         };
         // Those of the tests before may be found to have failed meanwhile.
-        const inPool = async (): Promise<unknown> =>
-          (JSON.parse(await ask(server, 'agent/members')) as { Name: string }[]).find(
-            ({ Name }) => Name === 'reloaded',
-          );
+        const inPool = async (): Promise<unknown[]> => {
+          const members = JSON.parse(await ask(server, 'agent/members')) as { Name: string }[];
+          return ['server', 'reloaded'].map((name) => members.find(({ Name }) => Name === name));
+        };
         const seenBefore = await inPool();
-        expect(seenBefore).toMatchObject({ Addr: address, Status: statusNames.indexOf('alive') });
+        const alive = statusNames.indexOf('alive');
+        expect(seenBefore).toMatchObject([{ Status: alive }, { Addr: address, Status: alive }]);
         await waitUntil('the first meta', async () => (await rack()) === 'one');
         const file = join(dirname(agent.data), 'agent.json');
         const config = JSON.parse(readFileSync(file, 'utf8')) as Settings;
