@@ -3,7 +3,7 @@ export interface Extent {
   /** Each figure of a load is the median of so many, the programs taking turns. */
   readonly rounds: number;
   /** The same for reads: many short ones, because the speed of a shared machine may halve for some seconds. */
-  readonly readRounds: number;
+  readonly loadRounds: number;
   /** Length of one load of reads, and of the one before them that does not count (s). */
   readonly loadS: number;
   readonly warmUpS: number;
@@ -30,7 +30,7 @@ export interface Extent {
 /** Ten minutes beside Consul, and about five for each further program. */
 export const complete: Extent = {
   rounds: 3,
-  readRounds: 5,
+  loadRounds: 5,
   loadS: 1,
   warmUpS: 1,
   starts: 21,
@@ -48,7 +48,7 @@ export const complete: Extent = {
 /** Says whether it works, in two minutes. */
 export const quick: Extent = {
   rounds: 1,
-  readRounds: 1,
+  loadRounds: 1,
   loadS: 1,
   warmUpS: 1,
   starts: 1,

@@ -7,6 +7,8 @@ import type { Figure, Note } from './figures.ts';
 
 export interface LoadFigure extends Figure {
   readonly load: (subject: RunningSubject, seconds: number) => Promise<Throughput>;
+  /** Under which the program's resident memory after each load is noted. */
+  readonly memory?: Figure;
 }
 
 /** Reads by so many clients at a time. */
@@ -41,14 +43,15 @@ export function readLoads(
 export async function measureLoads(
   subjects: readonly RunningSubject[],
   figures: readonly LoadFigure[],
-  { readRounds, warmUpS, loadS }: Extent,
+  { loadRounds, warmUpS, loadS }: Pick<Extent, 'loadRounds' | 'warmUpS' | 'loadS'>,
   note: Note,
 ): Promise<void> {
   for (const figure of figures) {
     progress(figure.name);
     for (const subject of subjects) await figure.load(subject, warmUpS);
-    for (const subject of takingTurns(subjects, readRounds)) {
+    for (const subject of takingTurns(subjects, loadRounds)) {
       note(figure, subject.name, (await figure.load(subject, loadS)).perSecond);
+      if (figure.memory !== undefined) note(figure.memory, subject.name, subject.residentBytes() / 1e6);
     }
   }
 }

@@ -1,10 +1,10 @@
 /** Durable writes: each acknowledged one is synced to disk by a majority of one or three servers. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { httpLoad } from '../support/load.ts';
-import { progress } from '../support/report.ts';
-import { RunningSubject, type Subject, takingTurns } from '../support/subject.ts';
+import { RunningSubject, type Subject } from '../support/subject.ts';
 import type { Extent } from './extent.ts';
-import type { Figure, Note } from './figures.ts';
+import type { Note } from './figures.ts';
+import { type LoadFigure, measureLoads } from './loads.ts';
 
 const clients = 32;
 const keys = 10_000;
@@ -24,17 +24,17 @@ export async function measureWrites(
   const clusters = subjects.map((subject, at) => startCluster(subject, servers, port + at * servers * portsEach));
   const load = { path: '/v1/kv/load/', connections: clients, body: 'x'.repeat(valueBytes), keys };
   const name = `durable writes by ${clients}, ${servers} server${servers === 1 ? '' : 's'}`;
-  const rate: Figure = { name, unit: 'writes/s', goal: goals[servers]! };
-  const memory: Figure = { name: `${name}: memory of the leader after each load`, unit: 'MB', less: true, goal: 1 };
+  const figure: LoadFigure = {
+    name,
+    unit: 'writes/s',
+    goal: goals[servers]!,
+    load: (leader, seconds) => httpLoad(leader, load, seconds),
+    memory: { name: `${name}: memory of the leader after each load`, unit: 'MB', less: true, goal: 1 },
+  };
   try {
     await Promise.all(clusters.flat().map((server) => server.started()));
     const leaders = await Promise.all(clusters.map(leaderOf));
-    progress(name);
-    for (const leader of leaders) await httpLoad(leader, load, extent.warmUpS);
-    for (const leader of takingTurns(leaders, extent.rounds)) {
-      note(rate, leader.name, (await httpLoad(leader, load, extent.writesS)).perSecond);
-      note(memory, leader.name, leader.residentBytes() / 1e6);
-    }
+    await measureLoads(leaders, [figure], { ...extent, loadRounds: extent.rounds, loadS: extent.writesS }, note);
   } finally {
     await Promise.all(clusters.flat().map((server) => server.stop()));
   }
