@@ -76,6 +76,11 @@ const changed = [
     lines: { "const { isMainThread } = require('worker_threads')": 'const isMainThread = true' },
   },
   {
+    file: /[\\/]pino[\\/]pino\.js$/,
+    // Only the threads that are left out want to know who calls, and to tell it V8 seeks every line's end in the program.
+    lines: { 'normalize(instance, caller(), ...args)': 'normalize(instance, undefined, ...args)' },
+  },
+  {
     file: /[\\/]docker-modem[\\/]lib[\\/]modem\.js$/,
     lines: {
       // Every request to the engine is written out in full, also when nobody reads it.
