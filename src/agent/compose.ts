@@ -65,6 +65,7 @@ import { Membership } from './membership.ts';
 import { resolveNodeId } from './node-id.ts';
 import { NodeMeta } from './node-meta.ts';
 import {
+  copiesPrimary,
   dnsOptions,
   httpListeners,
   httpOptions,
@@ -97,7 +98,6 @@ export interface AgentIo {
   readonly isTTY: boolean;
 }
 
-/** `copiesPrimary`: a server of a secondary datacenter, which may be sent all tokens of the primary at any time. */
 type OnStarted = (role: { readonly copiesPrimary: boolean }) => void;
 
 /**
@@ -586,7 +586,7 @@ class RunningAgent {
       joins: this.#retryJoins(membership, discover),
       registrators,
       ready: () => {
-        this.#onStarted?.({ copiesPrimary: config.server && config.primaryDatacenter !== config.datacenter });
+        this.#onStarted?.({ copiesPrimary: copiesPrimary(config) });
         return notifyReady({ logger, variables: this.#io.env });
       },
     };

@@ -185,3 +185,8 @@ export function inForce(first: Config, next: Config): Config {
 export function localStateOptions(config: Config): LocalStateOptions {
   return { checkUpdateIntervalMs: config.checkUpdateIntervalMs, discardCheckOutput: config.discardCheckOutput };
 }
+
+/** A server of a secondary datacenter: it may be sent all tokens of the primary at any time. */
+export function copiesPrimary(config: Config): boolean {
+  return config.server.enabled && config.primaryDatacenter !== config.datacenter;
+}

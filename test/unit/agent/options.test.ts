@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { inForce, registratorOptionsOf } from '../../../src/agent/options.ts';
+import { copiesPrimary, inForce, registratorOptionsOf } from '../../../src/agent/options.ts';
 import { type Config, debuggingConfig, loadConfig } from '../../../src/config/index.ts';
 import { atOnce } from '../../../src/ports/index.ts';
 
@@ -34,4 +34,10 @@ test('after a reload the agent tells of what it has taken, and of nothing that w
     HTTPMaxConnsPerClient: 102,
     RPCMaxConnsPerClient: 101,
   });
+});
+
+test('only servers of a secondary datacenter give up a small heap for copying the primary', () => {
+  expect(copiesPrimary(load('primary_datacenter = "other"'))).toBe(true);
+  expect(copiesPrimary(load('primary_datacenter = "other" server = false'))).toBe(false);
+  expect(copiesPrimary(load(''))).toBe(false);
 });
