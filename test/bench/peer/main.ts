@@ -34,6 +34,8 @@ const clientsOfDev = 16;
 const clientsOfServer = 32;
 /** Resident memory of the registrator that runs beside Consul, idle (MB). */
 const registratorMb = 7;
+/** Length of a load that lists the big catalog (s): in a shorter one Consul may end no answer. */
+const longListS = 3;
 
 const goals = { kv: 2.2, health: 7, a: 2.2, srv: 3.5 };
 /** The server's part of the work is the same for both. */
@@ -67,14 +69,13 @@ export async function measurePeer(context: Context): Promise<Section> {
   if (typeof peer === 'string' || reason !== undefined) {
     return { title, method: `Skipped: ${reason}`, columns: ['skipped'], rows: [], data: null };
   }
-  const ours = context.nodes.map((node) => ({
-    ...portolan(context.bundle, node),
-    name: `Portolan, Node ${major(node)}`,
-  }));
-  if (context.former !== undefined) {
-    const node = context.nodes.at(-1)!;
-    ours.push({ ...portolan(context.former, node), name: `${revision(context.former)}, Node ${major(node)}` });
-  }
+  const onEachNode = (bundle: string, name: string): Subject[] =>
+    context.nodes.map((node) => ({ ...portolan(bundle, node), name: `${name}, Node ${major(node)}` }));
+  const { bundle, former } = context;
+  const ours = [
+    ...onEachNode(bundle, 'Portolan'),
+    ...(former === undefined ? [] : onEachNode(former, revision(former))),
+  ];
   const subjects = [...ours, peer];
   const extent = context.quick ? quick : complete;
   const findings = new Findings();
@@ -155,7 +156,9 @@ async function measureServers(subjects: readonly Subject[], extent: Extent, note
       await fillMany(subject, extent.services);
     }
     const { kv, health, catalog, a, srv } = readLoads(where, clientsOfServer, 'many-7', goals);
-    await measureLoads(running, [kv, health, catalog, a, srv], extent, note);
+    await measureLoads(running, [kv, health, a, srv], extent, note);
+    // Last, because Consul goes on with what was asked when the load is over.
+    await measureLoads(running, [catalog], { ...extent, loadRounds: extent.rounds, loadS: longListS }, note);
     for (const subject of running) note(memoryFigure(where), subject.name, subject.residentBytes() / 1e6);
   });
 }
