@@ -82,7 +82,7 @@ function saidBy({ Name, Status, Output }: HealthCheck, isNamed: boolean, width: 
   const lines = Output.trim()
     .split(/\r\n|\r|\n/)
     .flatMap((part) => paragraph(part, width, 2));
-  const output = Output.trim() === '' ? [[say('  nothing yet', 'dim')]] : lines;
+  const output = Output.trim() === '' ? [[say('  nothing', 'dim')]] : lines;
   return isNamed ? [[say(`  ${Name}, `), say(Status, toneOf(Status)), say(':')], ...output] : output;
 }
 

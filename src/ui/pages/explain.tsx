@@ -39,7 +39,7 @@ export function Explain(props: {
       {line.checks.map((check) => (
         <section key={check.CheckID}>
           <h3>{line.checks.length === 1 ? 'The check says' : `${check.Name} says`}</h3>
-          <pre class={check.Status === 'critical' ? 'quote' : 'quote calm'}>{check.Output.trim() || 'nothing yet'}</pre>
+          <pre class={check.Status === 'critical' ? 'quote' : 'quote calm'}>{check.Output.trim() || 'nothing'}</pre>
         </section>
       ))}
       {line.checks.length === 0 && (

@@ -156,7 +156,7 @@ function Instances(props: {
                   {check.Name} on {Node.Node} says
                 </h3>
                 <pre class={check.Status === 'critical' ? 'quote' : 'quote calm'}>
-                  {check.Output.trim() || 'nothing yet'}
+                  {check.Output.trim() || 'nothing'}
                 </pre>
               </section>
             )),
