@@ -15,8 +15,8 @@ import { waitUntil } from '../../helpers/wait.ts';
 export const fuzzRequests = countFrom('PORTOLAN_FUZZ', 10_000);
 /** Anew for every run, and printed: PORTOLAN_SEED=<n> repeats one. */
 export const fuzzSeed = seedOr(Date.now() % 1_000_000_000);
-/** Longest run of one fuzz test (ms). */
-export const fuzzLimitMs = 60_000 + fuzzRequests * 10;
+/** Longest run of one fuzz test (ms). A request takes 1 ms alone, and 17 where all suites share two slow cores. */
+export const fuzzLimitMs = 60_000 + fuzzRequests * 50;
 
 /** What an answer or a log says only when the program tripped over itself. */
 export const trippedOver =
