@@ -89,7 +89,7 @@ export async function measurePeer(context: Context): Promise<Section> {
   for (const servers of [1, 3] as const) await measureWrites(subjects, servers, port, extent, note);
   return findings.section(
     title,
-    `The same configuration for all, loopback, medians of ${extent.loadRounds} loads of ${extent.loadS} s (writes: ${extent.rounds} of ${extent.writesS} s), of ${extent.starts} starts and of ${extent.commands} commands, the programs taking turns, without \`NODE_EXTRA_CA_CERTS\`. \`-dev\` is asked by ${clientsOfDev} clients at a time, a server with its log on disk by ${clientsOfServer}; the generators (wrk, dnsperf) share the machine. Consul's idle memory has ${registratorMb} MB of a registrator added. Its counterpart of \`health\` is \`members\`.`,
+    `The same configuration for all, loopback, medians of ${extent.loadRounds} loads of ${extent.loadS} s (writes: ${extent.rounds} of ${extent.writesS} s; the list of the big catalog: as many of ${longListS} s), of ${extent.starts} starts and of ${extent.commands} commands, the programs taking turns, without \`NODE_EXTRA_CA_CERTS\`. \`-dev\` is asked by ${clientsOfDev} clients at a time, a server with its log on disk by ${clientsOfServer}; the generators (wrk, dnsperf) share the machine. Consul's idle memory has ${registratorMb} MB of a registrator added. Its counterpart of \`health\` is \`members\`.`,
     ours.map(({ name }) => name),
     peer.name,
   );
