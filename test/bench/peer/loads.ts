@@ -43,7 +43,7 @@ export function readLoads(
 export async function measureLoads(
   subjects: readonly RunningSubject[],
   figures: readonly LoadFigure[],
-  { loadRounds, warmUpS, loadS }: Pick<Extent, 'loadRounds' | 'warmUpS' | 'loadS'>,
+  { loadRounds, warmUpS, loadS }: Extent,
   note: Note,
 ): Promise<void> {
   for (const figure of figures) {
