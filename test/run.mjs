@@ -19,7 +19,7 @@ const only = process.argv.slice(2).map((name) => name.replace(/^test\/|\/$/g, ''
 const isThorough = process.env.CI === 'true' || process.getuid() === 0 || only.length > 0;
 const leftOut = isThorough ? [] : ['chaos', 'interop'];
 /** Suites by kind: real ports and engines take one file at a time. */
-const inTurn = isThorough ? ['unit', 'simulation'] : ['unit'];
+const inTurn = isThorough ? ['unit', 'simulation', 'e2e'] : ['unit', 'e2e'];
 /** What takes longest comes first and in parts, so that nobody waits for one long suite at the end. */
 const besideEachOther = isThorough
   ? [...inParts('chaos', 'engine', 'interop'), 'browser', 'golden']

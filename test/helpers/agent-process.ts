@@ -5,12 +5,12 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { request } from 'node:http';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { type Answer, decode, encode, type RecordType } from 'dns-packet';
+import { bundle } from './bundle.ts';
 import { freePorts } from './free-ports.mjs';
 import { waitUntil } from './wait.ts';
 
-const bundle = resolve(import.meta.dirname, '../../dist/portolan.js');
 /** Longest start of an agent on a loaded machine (ms). */
 const startLimitMs = 20_000;
 /** Longest orderly end (ms). */
