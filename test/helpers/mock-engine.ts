@@ -1,0 +1,161 @@
+/**
+ * A Docker engine in memory on a Unix socket, so that tests can give containers to the built agent without Docker.
+ * It implements what the registrator reads: version, info, list, inspect and events.
+ */
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { ContainerInspect, PortBinding } from '../../src/ports/index.ts';
+
+export interface MockContainer {
+  readonly name: string;
+  readonly image?: string;
+  readonly labels?: Readonly<Record<string, string>>;
+  /** Entries of the form `NAME=value`. */
+  readonly env?: readonly string[];
+  /** Container port (`80` or `53/udp`) to host port (`8080` or `'127.0.0.1:8080'`); null only exposes the port. */
+  readonly ports?: Readonly<Record<string, number | string | null>>;
+  /** The default is `bridge`. */
+  readonly network?: 'bridge' | 'host' | 'none';
+  /** Replaces top-level fields of the inspect document. */
+  readonly inspect?: Partial<ContainerInspect>;
+}
+
+export class MockEngine {
+  readonly #directory = mkdtempSync(join(tmpdir(), 'portolan-engine-'));
+  readonly #server = createServer((request, response) => this.#handle(request, response));
+  readonly #containers = new Map<string, ContainerInspect>();
+  readonly #subscribers = new Set<ServerResponse>();
+  #started = 0;
+  readonly socketPath = join(this.#directory, 'docker.sock');
+  /** The value for `DOCKER_HOST` or `-docker-host`. */
+  readonly host = `unix://${this.socketPath}`;
+
+  static async start(): Promise<MockEngine> {
+    const engine = new MockEngine();
+    await once(engine.#server.listen(engine.socketPath), 'listening');
+    return engine;
+  }
+
+  /** Starts a container and returns its ID. */
+  run(container: MockContainer): string {
+    if (this.#find(container.name) !== undefined) throw new Error(`the name ${container.name} is in use`);
+    const id = createHash('sha256')
+      .update(`${this.#started++}:${container.name}`)
+      .digest('hex');
+    const inspect = inspectDocument(id, container);
+    this.#containers.set(id, inspect);
+    this.#emit('start', inspect);
+    return id;
+  }
+
+  /** Stops and removes a container, given by name or ID. */
+  remove(reference: string): void {
+    const inspect = this.#find(reference);
+    if (inspect === undefined) throw new Error(`there is no container ${reference}`);
+    this.#containers.delete(inspect.Id);
+    this.#emit('die', inspect, { exitCode: '0' });
+    this.#emit('destroy', inspect);
+  }
+
+  removeAll(): void {
+    for (const id of this.#containers.keys()) this.remove(id);
+  }
+
+  async close(): Promise<void> {
+    const closed = once(this.#server.close(), 'close');
+    this.#server.closeAllConnections();
+    await closed;
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  #find(reference: string): ContainerInspect | undefined {
+    return (
+      this.#containers.get(reference) ?? [...this.#containers.values()].find(({ Name }) => Name === `/${reference}`)
+    );
+  }
+
+  #emit(action: string, inspect: ContainerInspect, attributes: Readonly<Record<string, string>> = {}): void {
+    const nowMs = Date.now();
+    const event = JSON.stringify({
+      Type: 'container',
+      Action: action,
+      Actor: { ID: inspect.Id, Attributes: { name: inspect.Name?.slice(1), ...attributes } },
+      time: Math.floor(nowMs / 1000),
+    });
+    // The time in nanoseconds exceeds the safe integers, so it is appended as text.
+    const line = `${event.slice(0, -1)},"timeNano":${nowMs}000000}\n`;
+    for (const subscriber of this.#subscribers) subscriber.write(line);
+  }
+
+  #handle(request: IncomingMessage, response: ServerResponse): void {
+    const path = (request.url ?? '').replace(/^\/v\d+\.\d+/, '').split('?')[0]!;
+    response.setHeader('Content-Type', 'application/json');
+    if (path === '/events') {
+      this.#subscribers.add(response);
+      response.on('close', () => this.#subscribers.delete(response));
+      response.flushHeaders();
+      return;
+    }
+    const body = this.#read(path);
+    response.statusCode = body === undefined ? 404 : 200;
+    response.end(JSON.stringify(body ?? { message: `No such container or route: ${path}` }));
+  }
+
+  #read(path: string): unknown {
+    if (path === '/version') return { Version: '28.5.2', ApiVersion: '1.51', MinAPIVersion: '1.24' };
+    if (path === '/info') return { ID: 'mock-engine', Name: 'mock-host', ServerVersion: '28.5.2' };
+    if (path === '/containers/json') {
+      return [...this.#containers.values()].map(({ Id, Name, Config, State }) => ({
+        Id,
+        Names: [Name],
+        Image: Config?.Image,
+        State: State?.Status,
+        Labels: Config?.Labels,
+      }));
+    }
+    const reference = /^\/containers\/([^/]+)\/json$/.exec(path)?.[1];
+    return reference === undefined ? undefined : this.#find(decodeURIComponent(reference));
+  }
+}
+
+function inspectDocument(id: string, container: MockContainer): ContainerInspect {
+  const { name, image = 'acme/app:1', labels = {}, env = [], network = 'bridge' } = container;
+  const ports = Object.entries(container.ports ?? {}).map(
+    ([port, published]) => [port.includes('/') ? port : `${port}/tcp`, bindingsOf(published)] as const,
+  );
+  const now = new Date().toISOString();
+  return {
+    Id: id,
+    Name: `/${name}`,
+    Created: now,
+    Image: `sha256:${'0'.repeat(64)}`,
+    State: { Status: 'running', Running: true, Pid: 1, StartedAt: now },
+    Config: {
+      Hostname: name,
+      Image: image,
+      Env: env,
+      Labels: labels,
+      ExposedPorts: Object.fromEntries(ports.map(([port]) => [port, {}])),
+    },
+    HostConfig: {
+      NetworkMode: network,
+      PortBindings: Object.fromEntries(ports.filter(([, bindings]) => bindings !== null)),
+    },
+    NetworkSettings: {
+      Ports: network === 'bridge' ? Object.fromEntries(ports) : {},
+      Networks: { [network]: { IPAddress: network === 'bridge' ? '172.17.0.2' : '' } },
+    },
+    ...container.inspect,
+  };
+}
+
+function bindingsOf(published: number | string | null): PortBinding[] | null {
+  if (published === null) return null;
+  const text = String(published);
+  const colon = text.lastIndexOf(':');
+  return [{ HostIp: colon < 0 ? '0.0.0.0' : text.slice(0, colon), HostPort: text.slice(colon + 1) }];
+}
