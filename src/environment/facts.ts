@@ -114,6 +114,8 @@ export interface EnvironmentFacts {
   readonly interfaces: readonly InterfaceAddress[];
   /** Names of all interfaces, those without address too (`/proc/net/dev`). */
   readonly interfaceNames: readonly string[];
+  /** Names of the bridges that have no port towards other hosts, apart from those that are known by name. */
+  readonly isolatedBridges: readonly string[];
   /** Interface of the IPv4 default route; null without one. */
   readonly defaultInterface: string | null;
   /** The environment variables that matter (see `relevantVariables`), those that are set and not empty. */

@@ -9,10 +9,11 @@
  */
 import { isIP } from 'node:net';
 import { isLoopback, isUnspecified } from './address.ts';
-import type { ContainerNetwork, EnvironmentFacts, Finding } from './facts.ts';
+import { isContainerBridge } from './container-bridges.ts';
+import { type ContainerNetwork, type EnvironmentFacts, type Finding, found } from './facts.ts';
 import { Ladder, pick, type Rung, setting, variable } from './ladder.ts';
-import { detectNetworkMode, isInward, type NetworkModeVerdict } from './network-mode.ts';
-import { interfaceAddress } from './own-address.ts';
+import { detectNetworkMode, type NetworkModeVerdict } from './network-mode.ts';
+import { externalAddresses, interfaceAddress, type OwnAddress } from './own-address.ts';
 import { publishedPorts } from './published-ports.ts';
 
 export interface HostAddressSettings {
@@ -76,14 +77,8 @@ export function decideHostAddress(facts: EnvironmentFacts, settings: HostAddress
       { objection },
     );
   }
-  const own = interfaceAddress(facts, isIP(settings.bindAddr) === 6 ? 6 : 4);
+  const own = hostInterfaceAddress(facts, isIP(settings.bindAddr) === 6 ? 6 : 4);
   if (onHost) ladder.climb(own.source, own.finding, { detail: own.why });
-  // A host without network: its containers and itself are everybody there is.
-  const inward = facts.interfaces.find(({ name, family, up }) => up && family === 4 && isInward(name));
-  if (onHost && own.finding.state !== 'found' && inward !== undefined) {
-    const detail = 'a bridge to containers';
-    ladder.climb(`interface ${inward.name}`, { state: 'found', value: inward.address }, { detail });
-  }
   ladder.climb(
     'ECS metadata file',
     elsewhere(pick(facts.ecsFile, (file) => file.hostPrivateAddress, 'the file has no HostPrivateIPv4Address')),
@@ -104,7 +99,7 @@ export function decideHostAddress(facts: EnvironmentFacts, settings: HostAddress
   const gateway = bridge.state === 'found' ? `gateway of network ${bridge.value.name}` : 'gateway of the network';
   ladder.climb(
     gateway,
-    pick(bridge, (found) => found.gateway || found.gatewayV6, ''),
+    pick(bridge, (each) => each.gateway || each.gatewayV6, ''),
     { detail: 'the host as containers see it' },
   );
 
@@ -124,7 +119,7 @@ export function decideHostAddress(facts: EnvironmentFacts, settings: HostAddress
   }
   const isGateway = chosen.source === gateway;
   const isInside =
-    facts.interfaces.some(({ name, address }) => address === chosen.address && isInward(name)) ||
+    facts.interfaces.some(({ name, address }) => address === chosen.address && isContainerBridge(facts, name)) ||
     (chosen.source === own.source && facts.container.inContainer && engine?.desktop === true);
   const second = isGateway && bridge.state === 'found' ? bridge.value.gatewayV6 : '';
   return {
@@ -134,6 +129,20 @@ export function decideHostAddress(facts: EnvironmentFacts, settings: HostAddress
     detail: chosen.detail,
     reach: isGateway || isInside ? 'this-host' : 'everyone',
     rungs,
+  };
+}
+
+/** An external address of the other IP family is better than a container bridge, which serves only a host without network. */
+function hostInterfaceAddress(facts: EnvironmentFacts, family: 4 | 6): OwnAddress {
+  const external = ([family, family === 4 ? 6 : 4] as const).find((each) => externalAddresses(facts, each).length > 0);
+  if (external !== undefined) return interfaceAddress(facts, external);
+  const bridge = facts.interfaces.find((each) => each.up && each.family === 4 && isContainerBridge(facts, each.name));
+  if (bridge === undefined) return interfaceAddress(facts, family);
+  return {
+    source: `interface ${bridge.name}`,
+    finding: found(bridge.address),
+    why: 'a bridge to containers',
+    error: '',
   };
 }
 

@@ -1,8 +1,8 @@
 /** The address of the interface this process itself is reached by. */
 import type { InterfaceAddress } from '../model/index.ts';
 import { inNetwork, isPrivateIpv4, isPublicIpv6, whyNotAdvertisable } from './address.ts';
+import { isContainerBridge } from './container-bridges.ts';
 import type { EnvironmentFacts, Finding } from './facts.ts';
-import { isInward } from './network-mode.ts';
 
 export interface OwnAddress {
   readonly source: string;
@@ -20,14 +20,25 @@ export function overlayAddress(facts: EnvironmentFacts): OwnAddress | undefined 
   return { source, finding: { state: 'found', value: overlay.address }, why: 'address in the overlay', error: '' };
 }
 
-/**
- * The own interface's address. Consul refuses to choose among several private IPv4 addresses; the default route decides
- * here, and only without one the refusal stands, in Consul's words.
- */
-export function interfaceAddress(facts: EnvironmentFacts, family: 4 | 6): OwnAddress {
-  const usable = facts.interfaces.filter(
+/** The addresses at which other hosts may reach this one: not loopback, link-local or on a container bridge. */
+export function externalAddresses(facts: EnvironmentFacts, family: 4 | 6): readonly InterfaceAddress[] {
+  return usableAddresses(facts, family).filter(({ name }) => !isContainerBridge(facts, name));
+}
+
+function usableAddresses(facts: EnvironmentFacts, family: 4 | 6): readonly InterfaceAddress[] {
+  return facts.interfaces.filter(
     (each) => each.up && !each.loopback && each.family === family && whyNotAdvertisable(each.address) === undefined,
   );
+}
+
+/**
+ * Chooses among the addresses of the interfaces. Container bridges count only when there is nothing else, so the result
+ * does not change when they come and go. Consul refuses to choose among several private IPv4 addresses. Here the default
+ * route decides, and Consul's error is returned only when there is none.
+ */
+export function interfaceAddress(facts: EnvironmentFacts, family: 4 | 6): OwnAddress {
+  const external = externalAddresses(facts, family);
+  const usable = external.length > 0 ? external : usableAddresses(facts, family);
   const wanted = usable.filter(({ address }) => (family === 4 ? isPrivateIpv4(address) : isPublicIpv6(address)));
   const kind = family === 4 ? 'private IPv4' : 'public IPv6';
   const take = ({ name, address }: InterfaceAddress, why: string) => ({
@@ -39,8 +50,7 @@ export function interfaceAddress(facts: EnvironmentFacts, family: 4 | 6): OwnAdd
   if (wanted.length === 1) return take(wanted[0]!, `the only ${kind} address`);
   const routed = [...wanted, ...usable].find(({ name }) => name === facts.defaultInterface);
   if (routed !== undefined) return take(routed, 'it has the default route');
-  // Addresses of container bridges are nobody's first choice, when exactly one other is left.
-  const outward = wanted.filter(({ name, address }) => !isInward(name) && !inNetwork(address, '172.17.0.0/16'));
+  const outward = wanted.filter(({ address }) => !inNetwork(address, '172.17.0.0/16'));
   if (outward.length === 1) return take(outward[0]!, `the only ${kind} address outside the Docker bridge`);
   if (wanted.length === 0 && usable.length === 1) return take(usable[0]!, `the only IPv${family} address`);
   const error =

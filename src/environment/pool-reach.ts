@@ -4,10 +4,11 @@
  */
 import { inNetwork, isLoopback } from './address.ts';
 import type { AdvertiseDecision } from './advertise.ts';
+import { isContainerBridge } from './container-bridges.ts';
 import { hopLimitFix } from './ec2-metadata.ts';
 import type { EnvironmentFacts } from './facts.ts';
 import { type HostAddressDecision, hostAddressFix } from './host-address.ts';
-import { detectNetworkMode, isBehindNat, isInward } from './network-mode.ts';
+import { detectNetworkMode, isBehindNat } from './network-mode.ts';
 import type { EnvironmentWarning } from './published-ports.ts';
 
 /** Those of `members` that are neither this machine nor neighbours on a container network that ends here. */
@@ -17,7 +18,8 @@ export function onOtherHosts(members: readonly string[], facts: EnvironmentFacts
     isLoopback(member) ||
     facts.interfaces.some(
       ({ name, address, prefixLength }) =>
-        address === member || ((isInside || isInward(name)) && inNetwork(member, `${address}/${prefixLength}`)),
+        address === member ||
+        ((isInside || isContainerBridge(facts, name)) && inNetwork(member, `${address}/${prefixLength}`)),
     );
   return members.filter((member) => !isNear(member));
 }

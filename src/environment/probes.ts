@@ -6,6 +6,7 @@
  */
 import { type ContainerInspect, type DockerEngine, EngineError } from '../ports/index.ts';
 import { askClouds, cloudHints } from './cloud-metadata.ts';
+import { findIsolatedBridges } from './container-bridges.ts';
 import { identifyContainer } from './container-identity.ts';
 import { readEcsFile, readEcsTask } from './ecs-metadata.ts';
 import {
@@ -61,6 +62,8 @@ export async function collectFacts(ports: ProbePorts, options: CollectOptions): 
 
 async function collect(ports: ProbePorts, options: CollectOptions, total: AbortController): Promise<EnvironmentFacts> {
   const variables = pickVariables(ports.variables);
+  // Read first: a bridge that is created in the meantime must not have an address here without being recognized below.
+  const interfaces = ports.interfaces();
   const [container, interfaceNames, defaultInterface, hints] = await Promise.all([
     findContainer(ports, variables),
     ports.readFile('/proc/net/dev').then((text) => interfaceNamesOf(text ?? '')),
@@ -69,8 +72,9 @@ async function collect(ports: ProbePorts, options: CollectOptions, total: AbortC
   ]);
   const unasked = skipped('the address does not depend on it');
   let facts: EnvironmentFacts = {
-    interfaces: ports.interfaces(),
+    interfaces,
     interfaceNames,
+    isolatedBridges: await findIsolatedBridges(ports, interfaceNames),
     defaultInterface,
     variables,
     container,

@@ -29,6 +29,7 @@ const notAsked = skipped('not asked');
 export const host: EnvironmentFacts = {
   interfaces: [lo, address('ens5', '10.1.2.3/24')],
   interfaceNames: ['lo', 'ens5'],
+  isolatedBridges: [],
   defaultInterface: 'ens5',
   variables: {},
   container: { inContainer: false, evidence: [], candidates: [] },
