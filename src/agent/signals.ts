@@ -123,11 +123,9 @@ export function takeSignals(handler: SignalHandler): () => void {
   const interrupt = (): void => handler.end('SIGINT');
   const terminate = (): void => handler.end('SIGTERM');
   const ignore = (): void => undefined;
-  const ignored = ['SIGPIPE', 'SIGUSR2'] as const;
-  process.on('SIGHUP', hangup).on('SIGINT', interrupt).on('SIGTERM', terminate);
-  for (const signal of ignored) process.on(signal, ignore);
+  // Node.js ignores SIGPIPE until a listener for it is removed, and `cli/process.ts` ignores SIGUSR1 in every command.
+  process.on('SIGHUP', hangup).on('SIGINT', interrupt).on('SIGTERM', terminate).on('SIGUSR2', ignore);
   return () => {
-    process.off('SIGHUP', hangup).off('SIGINT', interrupt).off('SIGTERM', terminate);
-    for (const signal of ignored) process.off(signal, ignore);
+    process.off('SIGHUP', hangup).off('SIGINT', interrupt).off('SIGTERM', terminate).off('SIGUSR2', ignore);
   };
 }

@@ -21,6 +21,8 @@ export interface CliIo {
   readonly stdin: AsyncIterable<Uint8Array | string>;
   readonly stdout: CliOutput;
   readonly stderr: CliOutput;
+  /** Returns standard output for the log of a daemon: a write to it never blocks and never ends the process. */
+  readonly logOutput?: () => CliOutput;
   readonly env: NodeJS.ProcessEnv;
   /** Whether stdout is a terminal. */
   readonly isTTY: boolean;

@@ -1,6 +1,7 @@
 // The process: command line in, exit code out. Everything else is elsewhere.
 import { compatibleVersion, portolanRevision, portolanVersion } from '../lib/index.ts';
 import { followLoad, type HeapAim } from '../node/heap-policy.ts';
+import { type LogOutput, openLogOutput } from '../node/log-output.ts';
 import { StandardOutput } from '../node/standard-output.ts';
 import { processTerminal } from '../node/terminal.ts';
 import type { Command } from './command.ts';
@@ -37,6 +38,11 @@ export function processOf(commandsAtHand: readonly Command[]): RunProcess {
 }
 
 async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () => void): Promise<void> {
+  // Without a listener, SIGUSR1 makes Node.js open its debugger port, on which any local user can run code.
+  process.on('SIGUSR1', () => undefined);
+  let logOutput: LogOutput | undefined;
+  let errorOutput: LogOutput | undefined;
+  const openLog = (): LogOutput => (logOutput ??= openLogOutput(process.stdout));
   const stdout = new StandardOutput(1, () => endWithReader(process.stdout));
   const stderr = new StandardOutput(2, () => endWithReader(process.stderr));
   let aim: HeapAim = 'little memory';
@@ -59,6 +65,7 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
       },
       stdout,
       stderr,
+      logOutput: openLog,
       env: process.env,
       isTTY: stdout.isTTY,
       terminal: stdout.isTTY ? processTerminal() : undefined,
@@ -76,7 +83,9 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
         const { runAgent } = await import('../agent/index.ts');
         // Its timers let a process end, and it may wait for servers long before a socket of its own holds one.
         setInterval(() => undefined, timerDelayMsMax);
-        return runAgent(argv, io, ({ copiesPrimary }) => {
+        errorOutput = openLogOutput(process.stderr);
+        const agentIo = { stdout: openLog(), stderr: errorOutput, env: io.env, isTTY: io.isTTY };
+        return runAgent(argv, agentIo, ({ copiesPrimary }) => {
           if (copiesPrimary) aim = 'short pauses';
           settleInAfter(firstWorkMs);
         });
@@ -86,6 +95,6 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
     commandsAtHand,
   );
   // Output may still be on its way into a pipe: end when it is out.
-  await Promise.all([stdout.flushed(), stderr.flushed()]);
+  await Promise.all([stdout.flushed(), stderr.flushed(), logOutput?.flushed(), errorOutput?.flushed()]);
   process.exit(code);
 }

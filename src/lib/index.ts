@@ -20,3 +20,4 @@ export { crc32 } from './crc32.ts';
 export { numberOfName, WideWeakMap } from './wide-weak-map.ts';
 export { WideMap, WideSet } from './wide-map.ts';
 export { frozenList } from './frozen-list.ts';
+export { redactUrl, redactUrlPasswords } from './url-password.ts';

@@ -88,8 +88,16 @@ export class CodeCache {
         if (isFormer(other, part)) rmSync(`${folder.path}/${other}`, { force: true });
       }
     } catch {
-      rmSync(draft, { force: true });
+      removeDraft(draft);
     }
+  }
+}
+
+function removeDraft(path: string): void {
+  try {
+    rmSync(path, { force: true });
+  } catch {
+    // The directory is not accessible, so the draft was not created.
   }
 }
 
@@ -132,7 +140,12 @@ function unsealed(kept: Buffer, source: Uint8Array): Buffer | undefined {
 }
 
 function ownerOf(path: string): number | undefined {
-  return statSync(path, { throwIfNoEntry: false })?.uid;
+  try {
+    return statSync(path, { throwIfNoEntry: false })?.uid;
+  } catch {
+    // The path is not accessible, for example inside another user's home directory.
+    return undefined;
+  }
 }
 
 function readTrusted(path: string, owner: number): Buffer | undefined {

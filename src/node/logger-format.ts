@@ -2,7 +2,7 @@
  * The text form of a log line, made from the JSON that pino writes. People and log shippers already parse these lines,
  * so the spacing and the quoting (only around white space, without escapes) are those of the agents they know.
  */
-import type { LogFields, LogLevel } from '../ports/index.ts';
+import type { LogLevel } from '../ports/index.ts';
 
 /** Names of the JSON form, beside those of the fields. */
 export const lineKeys = {
@@ -34,14 +34,18 @@ const levelColours: Readonly<Record<LogLevel, string>> = {
 const timeLength = '2026-11-20T10:14:02.104'.length;
 
 /**
- * Terminal control characters except tab and line feed. They come from container labels, HTTP bodies and the like, and
- * must not steer the terminal of whoever reads the log.
+ * Control characters except tab, and Unicode line separators. They come from container labels, HTTP bodies and the like,
+ * and must neither control the reader's terminal nor start a new log line.
  */
 // oxlint-disable-next-line no-control-regex -- finding control characters is the purpose
-const controlCharacters = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f]/g;
+const controlCharacters = /[\u0000-\u0008\u000a-\u001f\u007f-\u009f\u2028\u2029]/g;
 
 function withoutControls(text: string): string {
-  return text.replaceAll(controlCharacters, (char) => `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`);
+  return text.replaceAll(controlCharacters, (char) => {
+    if (char === '\n') return '\\n';
+    const code = char.charCodeAt(0);
+    return code > 0xff ? `\\u${code.toString(16)}` : `\\x${code.toString(16).padStart(2, '0')}`;
+  });
 }
 
 /** A line of JSON as `2026-…Z [INFO]  agent.http: message: key=value`, without line feed. */
@@ -58,31 +62,20 @@ export function textLine(json: string, options: { readonly color: boolean }): st
   let line = `${time.slice(0, timeLength)}Z ${shown} ${name}: ${withoutControls(message)}`;
   let separator = ': ';
   for (const [key, value] of Object.entries(fields)) {
-    line += `${separator}${key}=${Array.isArray(value) ? `[${value.map(quoted).join(', ')}]` : quoted(value)}`;
+    line += `${separator}${withoutControls(key)}=${Array.isArray(value) ? `[${value.map(quoted).join(', ')}]` : quoted(value)}`;
     separator = ' ';
   }
   return line;
 }
 
 function quoted(value: unknown): string {
-  const text = withoutControls(plainText(value));
-  return /[ \t\n]/.test(text) ? `"${text}"` : text;
+  const text = plainText(value);
+  return /[ \t\n]/.test(text) ? `"${withoutControls(text)}"` : withoutControls(text);
 }
 
 function plainText(value: unknown): string {
   if (value === null) return '<nil>';
   return typeof value === 'string' ? value : JSON.stringify(value);
-}
-
-/** Fields as JSON can say them: of an error its message, and the numbers that JSON lacks as text. */
-export function writableFields(fields: LogFields): Record<string, unknown> {
-  return Object.fromEntries(Object.entries(fields).map(([key, value]) => [key, writable(value)]));
-}
-
-function writable(value: unknown): unknown {
-  if (typeof value === 'bigint' || (typeof value === 'number' && !Number.isFinite(value))) return String(value);
-  if (value instanceof Error) return value.message;
-  return Array.isArray(value) ? value.map(writable) : value;
 }
 
 /** Microseconds, where the clock has them. */

@@ -1,50 +1,51 @@
 /**
- * Keeps secrets out of the log, whoever writes a line and whatever text of others it quotes: URLs, command lines, join
- * strings, headers and bodies say by their form which part is a secret, and the agent's own secrets are known.
+ * Removes secrets from the values of a log line before the line is serialized. The agent's own secrets are known; other
+ * secrets are recognized by their context in URLs, command lines, join strings, headers and bodies.
  */
+import { redactUrlPasswords } from '../lib/index.ts';
 
-const hidden = '<hidden>';
+export const hidden = '<hidden>';
 
-/** What looks for anything below; most lines have none of it, and are read once. */
-const suspicious = /token|secret|passw|access_key|authorization|bearer|\/v1\/acl\/|:\/\/[^\s/"]*@/i;
+/** Most values contain none of these words and need no further scan. */
+const suspicious = /token|secret|passw|access_key|authorization|bearer|\/v1\/acl\//i;
 
-/** In a line of JSON, where a quote inside a text has a backslash before it. The part to keep is the first group. */
-const forms: readonly RegExp[] = [
+/** Names of fields that hold a secret. Lower-case `token` is not one of them: it names the kind of a token. */
+const secretName = String.raw`(?:Token|BearerToken|X-Consul-Token|Authorization|(?=[\w-]*?(?:[Ss]ecret|[Pp]assword))[\w-]+)`;
+const secretField = new RegExp(`^${secretName}$`);
+
+/**
+ * The first group of each pattern is kept. Every pattern must match in linear time: a pattern that scans a word starts
+ * only at the beginning of that word, and it looks for keywords in a lookahead, into which the engine never backtracks.
+ */
+const patterns: readonly RegExp[] = [
   // `?token=x`, `--password=x`, `secret_access_key="x y"`, also percent-encoded in a path
-  /([\w-]*(?:token|secret|passw|access_key)[\w-]*(?:=|%3d))(?:\\"(?:[^"\\]|\\[^"])*\\"|[^\s&;,"\\]+)/gi,
+  /(?<![\w-])(?=[\w-]*?(?:token|secret|passw|access_key))([\w-]+(?:=|%3d))(?:\\?"[^"]*"?|[^\s&;,"]+)/gi,
   // `-token x`; a word without a digit is text about the flag.
-  /(\s--?[\w-]*(?:token|secret|password)\s+)(?=[^\s"\\]*\d)[^\s"\\]{8,}/gi,
+  /(\s-[\w-]*(?:token|secret|password)\s+)(?=[^\s"]*\d)[^\s"]{8,}/gi,
   // `Authorization: Bearer x`, `X-Consul-Token: x`
-  /((?:authorization|x-consul-token|x-vault-token)\s*:\s*)(?:(?:bearer|basic)\s+)?[^\s"\\]+/gi,
+  /((?:authorization|x-consul-token|x-vault-token)\s*:\s*)(?:(?:bearer|basic)\s+)?[^\s"]+/gi,
   /(\bBearer )[\w.~+/=-]{8,}/g,
-  // `"SecretID":"x"`, also in a JSON text that a line quotes. Lower case `token` names the kind of a token.
-  /(\\*"(?:Token|SecretID|BearerToken|X-Consul-Token|Authorization|[\w-]*(?:[Ss]ecret|[Pp]assword)\w*)\\*"\s*:\s*\\*")[^"\\]+/g,
+  // `"SecretID":"x"`, also with escaped quotes
+  new RegExp(String.raw`("${secretName}\\*"\s*:\s*\\*")[^"]+`, 'g'),
   // The legacy ACL API has the secret in its path.
-  /(\/v1\/acl\/(?:info|clone|destroy|update|create)\/)[^?\s"\\]+/g,
-  // `https://user:password@host`
-  /(:\/\/[^\s/:@"]*:)[^\s/@"]+(?=@)/g,
+  /(\/v1\/acl\/(?:info|clone|destroy|update|create)\/)[^?\s"]+/g,
 ];
 
 /** Shorter ones are no secret that holds, and would black out ordinary words. */
 const knownLengthMin = 8;
 
-/** @param known secrets that the agent itself has. @returns the line, still JSON. */
-export function withoutSecrets(line: string, known: readonly string[]): string {
-  let safe = line;
-  for (const secret of known) {
-    if (secret.length < knownLengthMin) continue;
-    const written = JSON.stringify(secret).slice(1, -1);
-    if (safe.includes(written)) safe = withoutText(safe, written);
-  }
-  if (!suspicious.test(safe)) return safe;
-  for (const form of forms) safe = safe.replace(form, `$1${hidden}`);
-  return safe;
+export function isSecretField(name: string): boolean {
+  return secretField.test(name);
 }
 
-/** A text that begins with the letter of an escape, `\n`, is another text. */
-function withoutText(line: string, text: string): string {
-  return line.replaceAll(text, (found: string, at: number) => {
-    const backslashes = /\\*$/.exec(line.slice(0, at))![0].length;
-    return backslashes % 2 === 0 ? hidden : found;
-  });
+/** @param known secrets that the agent itself has. */
+export function withoutSecrets(text: string, known: readonly string[]): string {
+  let safe = text;
+  for (const secret of known) {
+    if (secret.length >= knownLengthMin) safe = safe.replaceAll(secret, hidden);
+  }
+  safe = redactUrlPasswords(safe, hidden);
+  if (!suspicious.test(safe)) return safe;
+  for (const pattern of patterns) safe = safe.replace(pattern, `$1${hidden}`);
+  return safe;
 }

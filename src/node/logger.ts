@@ -6,8 +6,8 @@
 import { type DestinationStream, type Logger as Pino, pino } from 'pino';
 import { type Clock, type Logger, type LogFields, type LogLevel, logLevels } from '../ports/index.ts';
 import { type LogFile, type LogFileOptions, openLogFile } from './logger-file.ts';
-import { lineKeys, lineTime, textLine, writableFields } from './logger-format.ts';
-import { withoutSecrets } from './logger-secrets.ts';
+import { lineKeys, lineTime, textLine } from './logger-format.ts';
+import { safeFields, safeText } from './logger-values.ts';
 
 /** Lines that may wait for one monitor reader within a turn of the event loop; further ones are dropped and counted. */
 export const monitorLinesMax = 512;
@@ -19,6 +19,7 @@ const margin = '    ';
 const rootName = 'agent';
 
 export interface LogStdout {
+  /** Returns `'dropped'`, or throws, if the line is lost. */
   write(text: string): unknown;
   readonly isTTY?: boolean;
 }
@@ -94,6 +95,7 @@ class LogHub implements DestinationStream {
   readonly [pino.symbols.needsMetadataGsym] = true;
   lastLevel = 0;
   level: LogLevel;
+  secrets: () => readonly string[] = () => [];
   readonly #root: Pino;
   /** By full name; modules are few and name themselves. */
   readonly #loggers = new Map<string, NamedLogger>();
@@ -102,7 +104,7 @@ class LogHub implements DestinationStream {
   readonly #stdout: LogStdout;
   readonly #defer: (callback: () => void) => void;
   readonly #subscribers = new Set<Subscriber>();
-  #secrets: () => readonly string[] = () => [];
+  #droppedLines = 0;
   #file: LogFile | undefined;
 
   constructor(options: LoggerOptions) {
@@ -119,8 +121,7 @@ class LogHub implements DestinationStream {
         base: null,
         messageKey: lineKeys.message,
         timestamp: () => `,"${lineKeys.time}":"${lineTime(clock.wallMs())}"`,
-        formatters: { level: (label) => ({ [lineKeys.level]: label }), log: writableFields },
-        hooks: { streamWrite: (line) => withoutSecrets(line, this.#secrets()) },
+        formatters: { level: (label) => ({ [lineKeys.level]: label }) },
       },
       this,
     );
@@ -141,7 +142,7 @@ class LogHub implements DestinationStream {
   }
 
   hide(secrets: () => readonly string[]): void {
-    this.#secrets = secrets;
+    this.secrets = secrets;
   }
 
   /** Takes a line from pino. */
@@ -151,14 +152,32 @@ class LogHub implements DestinationStream {
     let text: string | undefined;
     const plain = (asJson: boolean): string => (asJson ? json : (text ??= textLine(json, { color: false })));
 
+    let isWritten = false;
     if (rank >= rankOf(this.level)) {
       const own = this.#color && !this.#json ? textLine(json, { color: true }) : plain(this.#json);
-      this.#stdout.write(`${margin}${own}\n`);
+      isWritten = this.#writeToStdout(`${margin}${own}\n`);
       this.#file?.write(`${margin}${plain(this.#json)}\n`);
     }
     for (const subscriber of this.#subscribers) {
       if (rank >= subscriber.rank) this.#enqueue(subscriber, plain(subscriber.json));
     }
+    if (isWritten && this.#droppedLines > 0) this.#reportDroppedLines();
+  }
+
+  #writeToStdout(line: string): boolean {
+    try {
+      if (this.#stdout.write(line) !== 'dropped') return true;
+    } catch {
+      // The log file and the monitor readers still get the line.
+    }
+    this.#droppedLines++;
+    return false;
+  }
+
+  #reportDroppedLines(): void {
+    const count = this.#droppedLines;
+    this.#droppedLines = 0;
+    this.logger(rootName).warn('Dropped log lines because standard output was not writable', { dropped_count: count });
   }
 
   subscribe(options: MonitorOptions, onLine: (line: string) => unknown): () => void {
@@ -209,7 +228,11 @@ class LogHub implements DestinationStream {
     subscriber.scheduled = false;
     for (const line of lines) {
       if (!this.#subscribers.has(subscriber)) return;
-      if (subscriber.onLine(line) === false) subscriber.dropped++;
+      try {
+        if (subscriber.onLine(line) === false) subscriber.dropped++;
+      } catch {
+        subscriber.dropped++;
+      }
     }
   }
 
@@ -242,23 +265,23 @@ class NamedLogger implements Logger {
   }
 
   trace(message: string, fields?: LogFields): void {
-    this.#pino.trace(fields ?? null, message);
+    this.#log('trace', message, fields);
   }
 
   debug(message: string, fields?: LogFields): void {
-    this.#pino.debug(fields ?? null, message);
+    this.#log('debug', message, fields);
   }
 
   info(message: string, fields?: LogFields): void {
-    this.#pino.info(fields ?? null, message);
+    this.#log('info', message, fields);
   }
 
   warn(message: string, fields?: LogFields): void {
-    this.#pino.warn(fields ?? null, message);
+    this.#log('warn', message, fields);
   }
 
   error(message: string, fields?: LogFields): void {
-    this.#pino.error(fields ?? null, message);
+    this.#log('error', message, fields);
   }
 
   wants(level: LogLevel): boolean {
@@ -267,5 +290,15 @@ class NamedLogger implements Logger {
 
   named(name: string): Logger {
     return this.#hub.logger(`${this.#name}.${name}`);
+  }
+
+  #log(level: LogLevel, message: string, fields: LogFields | undefined): void {
+    if (!this.#pino.isLevelEnabled(level)) return;
+    try {
+      const secrets = this.#hub.secrets();
+      this.#pino[level](fields === undefined ? null : safeFields(fields, secrets), safeText(message, secrets));
+    } catch {
+      // A lost line must not fail the operation that logged it, and there is no other place to report it.
+    }
   }
 }

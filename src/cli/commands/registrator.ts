@@ -55,10 +55,11 @@ export const registrator = command({
     if (intervalMs <= 0) throw new CliError('-retry-interval must be greater than 0');
     const onExit = oneOf('on-exit', values['on-exit'], ['leave', 'deregister']) ?? 'leave';
     const clock = new SystemClock();
+    const output = io.logOutput?.() ?? io.stdout;
     const log = createLogger({
       level: oneOf('log-level', values['log-level']?.toLowerCase(), logLevels) ?? 'info',
       json: values['log-json'] ?? false,
-      stdout: { write: (text) => io.stdout.write(text), isTTY: io.isTTY },
+      stdout: { write: (text) => output.write(text), isTTY: io.isTTY },
       clock,
     });
     const logger = log.logger.named('registrator');

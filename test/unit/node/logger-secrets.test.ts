@@ -1,6 +1,8 @@
 import { array, assert, constantFrom, property } from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { createLogger } from '../../../src/node/logger.ts';
+import { withoutSecrets } from '../../../src/node/logger-secrets.ts';
+import { logValueLengthMax } from '../../../src/node/logger-values.ts';
 import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
 
 /** A logger whose lines are kept, in both forms and as a reader of the monitor gets them. */
@@ -33,6 +35,7 @@ describe('a log line never has', () => {
     ['a token in a URL', 'PUT /v1/kv/a?token=s3cret&raw', undefined],
     ['a token in a URL whatever its case', 'x', { url: '/v1/agent/monitor?Token=s3cret' }],
     ['a password in a URL', 'x', { error: 'Post "https://user:s3cret@127.0.0.1/": refused' }],
+    ['a password that contains @', 'x', { url: 'http://me@example.com:a@s3cret@127.0.0.1/' }],
     ['the key of a join string', 'joining', { lan_addresses: ['provider=aws secret_access_key=s3cret tag_key=a'] }],
     ['a quoted key of a join string', 'joining', { lan_addresses: ['provider=aws secret_access_key="my s3cret"'] }],
     ['the key of a join string in a path', 'x', { url: '/v1/agent/join/provider=aws%20secret_access_key%3Ds3cret' }],
@@ -63,6 +66,22 @@ test.each([
   expect(open(['short']).write(message, fields)).not.toContain('hidden');
 });
 
+test('a secret that the length limit divides is still hidden', () => {
+  const padding = 'x'.repeat(logValueLengthMax - 20);
+  expect(open().write(`${padding} http://u:s3cret${'y'.repeat(100)}@host`)).not.toContain('s3cret');
+});
+
+// With a quadratic pattern, each of these inputs takes minutes and exceeds the test timeout.
+test.each(['token', 'a', '-', ' -token', ' ', '\\', '"secret', 'secret', '://a:', ':', 'authorization ', 'token="'])(
+  'redaction of a megabyte of %j finishes',
+  (unit) => {
+    const repeated = unit.repeat(1_000_000 / unit.length);
+    for (const prefix of ['', '"', ' -', ' -token ', '://', 'authorization:']) {
+      expect(withoutSecrets(`?token=s3cret ${prefix}${repeated}`, [])).toMatch(/^\?token=<hidden> /);
+    }
+  },
+);
+
 test('whatever is hidden, the line stays readable', () => {
   const word = constantFrom(
     'token=',
@@ -76,6 +95,8 @@ test('whatever is hidden, the line stays readable', () => {
     '@',
     'Bearer ',
     'x1',
+    '"Token":',
+    '"password":',
     '-token ',
   );
   const text = array(word, { maxLength: 12 }).map((words) => words.join(''));

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { createLogger, type LoggerOptions, monitorLinesMax } from '../../../src/node/logger.ts';
 import { logFileParts } from '../../../src/node/logger-file.ts';
+import { logValueLengthMax } from '../../../src/node/logger-values.ts';
 import { type LogFields, type Logger, type LogLevel, logLevels } from '../../../src/ports/index.ts';
 
 /** A clock whose time is set by hand. */
@@ -105,7 +106,7 @@ describe('the text form', () => {
       { error: 'Failed to validate checks for service "web": Interval and TTL cannot both be specified' },
     ],
     [
-      '    2026-11-20T10:14:02.104Z [WARN]  agent: (LAN) couldn\'t join: number_of_nodes=0 error="1 error occurred:\n\t* Failed to join\n\n"\n',
+      '    2026-11-20T10:14:02.104Z [WARN]  agent: (LAN) couldn\'t join: number_of_nodes=0 error="1 error occurred:\\n\t* Failed to join\\n\\n"\n',
       'warn',
       'agent',
       "(LAN) couldn't join",
@@ -133,12 +134,51 @@ describe('the text form', () => {
     expect(written).toEqual(['    2026-11-20T10:14:02.104Z [INFO]  agent: name \\x1b[2J: label=a\\x07b\\x0dc\n']);
   });
 
+  test('escapes line breaks in the message, the field names and the values', () => {
+    const { logger, written } = open();
+    logger.info('a\nb', { 'c\nd': 'e\u2028f', list: ['g\nh'] });
+    expect(written).toEqual(['    2026-11-20T10:14:02.104Z [INFO]  agent: a\\nb: c\\nd=e\\u2028f list=["g\\nh"]\n']);
+  });
+
+  test('truncates long messages, texts and lists', () => {
+    const { logger, written } = open();
+    const long = 'x'.repeat(1_000_000);
+    logger.info(long, { long, list: Array.from({ length: 100_000 }, () => 'item'), last: 1 });
+    expect(written[0]!.length).toBeLessThan(4 * logValueLengthMax);
+    expect(written[0]).toMatch(/x\.\.\.\(1000000 characters\)"? list=\[item, .*, \.\.\.\] last=1\n$/);
+  });
+
+  test('replaces a field that throws when it is read', () => {
+    const { logger, written } = open();
+    logger.info('x', {
+      get broken() {
+        throw new Error('getter');
+      },
+    });
+    expect(written[0]).toContain('x: broken=[Unreadable]');
+  });
+
+  test('counts the lines that standard output refuses and reports them when it recovers', () => {
+    const lines: string[] = [];
+    let isBroken = true;
+    const write = (text: string): void => {
+      if (isBroken) throw new Error('ENOSPC');
+      lines.push(text);
+    };
+    const { logger } = open({ stdout: { write } });
+    logger.info('one');
+    logger.info('two');
+    isBroken = false;
+    logger.info('three');
+    expect(lines).toEqual([expect.stringContaining('three'), expect.stringContaining('dropped_count=2')]);
+  });
+
   test('survives values that cannot be written', () => {
     const circle: Record<string, unknown> = {};
     circle['self'] = circle;
     const text = open();
     text.logger.info('x', { circle, map: { a: 1n } });
-    expect(text.written[0]).toContain('agent: x: circle={"self":"[Circular]"} map={"a":1}\n');
+    expect(text.written[0]).toContain('agent: x: circle={"self":"[Circular]"} map={"a":"1"}\n');
     const json = open({ json: true });
     json.logger.info('x', { circle, nan: Number.NaN });
     expect(JSON.parse(json.written[0]!)).toMatchObject({ circle: { self: '[Circular]' }, nan: 'NaN' });

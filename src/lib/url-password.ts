@@ -1,0 +1,25 @@
+/** Removes passwords from URLs before they are shown or stored. */
+
+/** The replacement that Go's `URL.Redacted` uses. */
+const mask = 'xxxxx';
+
+/** Matching is linear because a match starts at `://` and cannot contain another slash. */
+const userInfo = /(:\/\/[^\s/:]*:)[^\s/]+(?=@)/g;
+
+/** Replaces the password of every URL in free text. */
+export function redactUrlPasswords(text: string, replacement = mask): string {
+  return text.replace(userInfo, (_match, prefix: string) => prefix + replacement);
+}
+
+/** Replaces the password of one URL. The URL may be invalid, for example because its password contains a slash. */
+export function redactUrl(url: string): string {
+  if (!url.includes('@')) return url;
+  const parsed = URL.canParse(url) ? new URL(url) : undefined;
+  const hasHost = parsed !== undefined && parsed.host !== '';
+  if (hasHost && parsed.password === '') return url;
+  const start = /^[^:/@]*:[/\\]+/.exec(url)?.[0].length ?? 0;
+  const authorityLength = hasHost ? url.slice(start).search(/[/?#]/) : -1;
+  const end = url.lastIndexOf('@', authorityLength < 0 ? url.length : start + authorityLength);
+  const colon = url.indexOf(':', start);
+  return colon < 0 || colon > end ? url : `${url.slice(0, colon + 1)}${mask}${url.slice(end)}`;
+}

@@ -1,0 +1,21 @@
+import { expect, test } from 'vitest';
+import { redactUrl, redactUrlPasswords } from '../../../src/lib/index.ts';
+
+test.each([
+  ['http://user:hunter2@host/a@b', 'http://user:xxxxx@host/a@b'],
+  ['http://:hunter2@host', 'http://:xxxxx@host'],
+  ['http://me@example.com:hun@ter 2@host:80/', 'http://me@example.com:xxxxx@host:80/'],
+  [' HTTP://user:hunter2@host', ' HTTP://user:xxxxx@host'],
+  ['http://user:hun/ter#2@host/', 'http://user:xxxxx@host/'],
+  ['user:hunter2@host/path', 'user:xxxxx@host/path'],
+  ['http://user@host:80/a:b@c', 'http://user@host:80/a:b@c'],
+  ['http://host:80?mail=a@b', 'http://host:80?mail=a@b'],
+])('the URL %j is shown as %j', (url, expected) => {
+  expect(redactUrl(url)).toBe(expected);
+});
+
+test('every URL in a text loses its password', () => {
+  expect(redactUrlPasswords('from http://a:b@c/ to postgres://d:e@f@g and http://h:80/i@j')).toBe(
+    'from http://a:xxxxx@c/ to postgres://d:xxxxx@g and http://h:80/i@j',
+  );
+});
