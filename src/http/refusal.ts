@@ -1,6 +1,6 @@
 /** What a client is told of an error, and what the log. */
 import { byteStringToUtf8 } from '../lib/index.ts';
-import { CallError, leaderTooBusy, rpcRateLimitExceeded, serverTooBusy } from '../model/index.ts';
+import { CallError, fieldLimitExceeded, leaderTooBusy, rpcRateLimitExceeded, serverTooBusy } from '../model/index.ts';
 import type { Logger } from '../ports/index.ts';
 import { AgentRequestError } from './agent-door.ts';
 import { type Answer, empty, HttpError, text } from './answer.ts';
@@ -50,6 +50,7 @@ export function refusalOf(
 /** What the text of a failed call means to a client. */
 function statusOf(message: string): number {
   if (message.includes('Permission denied') || message.includes('ACL not found')) return 403;
+  if (message.includes(fieldLimitExceeded)) return 400;
   if (message.includes(serverTooBusy)) return 429;
   if (message.includes(leaderTooBusy)) return 503;
   return 500;

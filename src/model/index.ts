@@ -11,6 +11,7 @@ export * from './definition.ts';
 export * from './dns-names.ts';
 export type * from './discovery-chain.ts';
 export type * from './federation-state.ts';
+export * from './field-limits.ts';
 export * from './filter-fields.ts';
 export type * from './gateway.ts';
 export * from './summary.ts';

@@ -6,6 +6,7 @@
 import { multiErrorText, hostPort } from '../lib/index.ts';
 import { type CheckStatus, checkStatuses, type NodeService, type ServiceAddress, type Weights } from './catalog.ts';
 import type { CheckDefinition, ServiceDefinition } from './definition.ts';
+import { definedFieldProblem } from './field-limits.ts';
 
 /** Limits of service and node metadata (`Meta`). */
 const metaPairsMax = 64;
@@ -37,6 +38,8 @@ export function isAnyAddress(address: string): boolean {
  */
 export function serviceDefinitionProblem(definition: ServiceDefinition): string | null {
   if (definition.name === '') return 'Missing service name';
+  const oversized = definedFieldProblem(definition);
+  if (oversized !== null) return oversized;
   if (isAnyAddress(definition.address ?? '')) return 'Invalid service address';
   const weights = definition.weights === undefined ? null : weightsProblem(definition.weights);
   if (weights !== null) return `Invalid Weights: ${weights}`;
@@ -84,6 +87,8 @@ function checksProblem(checks: readonly CheckDefinition[]): string | null {
 /** Everything wrong with a stand-alone check definition: the text of a 400 answer. */
 export function checkDefinitionProblem(definition: CheckDefinition): string | null {
   if ((definition.name ?? '') === '') return 'Missing check name';
+  const oversized = definedFieldProblem(definition);
+  if (oversized !== null) return oversized;
   if ((definition.status ?? '') !== '' && !isCheckStatus(definition.status!)) return 'Bad check status';
   const problem = checkKindProblem(definition);
   return problem === null ? null : `Invalid check: ${problem}`;

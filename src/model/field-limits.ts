@@ -1,0 +1,98 @@
+/**
+ * The size limits of the fields of stored records and definitions. They are applied by field name at any depth, so a
+ * new field has the limit of a name until it is listed here.
+ */
+
+/** The prefix of every message from this file. */
+export const fieldLimitExceeded = 'Field limit exceeded';
+
+/** A name, ID, address or map key in a stored record, in bytes. DNS names have at most 255. */
+const storedNameBytesMax = 4096;
+/** The same in a definition. It is lower because the agent derives longer names, such as `service:ID:1`. */
+const definedNameBytesMax = 2048;
+/** A description, URL, expression or key, in bytes. */
+const textBytesMax = 64 * 1024;
+/** All tags of a service together, in bytes. Traefik rules need some kilobytes, and every check repeats the tags. */
+const tagsBytesMax = 128 * 1024;
+/** The elements of a list or the entries of a map. */
+const elementsMax = 4096;
+/** The checks in one registration. Each costs the agent a file and a timer. */
+const checksMax = 512;
+
+const lowerCaseSet = (names: string): ReadonlySet<string> => new Set(names.toLowerCase().split(' '));
+
+const textFields = lowerCaseSet(
+  'Key Notes Description HTTP Header Body ScriptArgs Selector Filter Regexp Regex PathRegex Token BearerToken CSR State',
+);
+const tagFields = lowerCaseSet('Tags ServiceTags');
+/** These are opaque, or have a limit of their own. The size of the request limits them too. */
+const exemptFields = lowerCaseSet('Config Value Output Rules');
+/** The keys of these maps are chosen by users and must not be mistaken for field names. */
+const mapFields = lowerCaseSet('Meta NodeMeta ServiceMeta TaggedAddresses Header State Subsets');
+/** Operations that store nothing are exempt, so that records from before these limits can be read and deleted. */
+const nonStoringOperation = /^(?:delete|destroy|get|check)/;
+
+/** @returns the first field of a write request that exceeds its limit, as an error message, or null. */
+export function storedFieldProblem(request: object): string | null {
+  return problemIn(request, { path: '', field: '', nameBytesMax: storedNameBytesMax });
+}
+
+/** {@link storedFieldProblem} for a service or check definition. */
+export function definedFieldProblem(definition: object): string | null {
+  return problemIn(definition, { path: '', field: '', nameBytesMax: definedNameBytesMax });
+}
+
+interface Position {
+  readonly path: string;
+  /** The name of the innermost field, in lower case. */
+  readonly field: string;
+  readonly nameBytesMax: number;
+  readonly isMapValue?: boolean;
+}
+
+function problemIn(value: unknown, at: Position): string | null {
+  if (exemptFields.has(at.field)) return null;
+  if (typeof value === 'string') {
+    return excess(
+      at.path,
+      Buffer.byteLength(value),
+      textFields.has(at.field) ? textBytesMax : at.nameBytesMax,
+      'bytes',
+    );
+  }
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return null;
+  return Array.isArray(value) ? listProblem(value, at) : objectProblem(value as Record<string, unknown>, at);
+}
+
+function listProblem(list: readonly unknown[], at: Position): string | null {
+  const tooMany = excess(at.path, list.length, at.field === 'checks' ? checksMax : elementsMax, 'elements');
+  if (tooMany !== null) return tooMany;
+  if (tagFields.has(at.field)) return excess(at.path, Buffer.byteLength(list.join('')), tagsBytesMax, 'bytes');
+  for (const element of list) {
+    const problem = problemIn(element, at);
+    if (problem !== null) return problem;
+  }
+  return null;
+}
+
+function objectProblem(object: Readonly<Record<string, unknown>>, at: Position): string | null {
+  const isMap = mapFields.has(at.field) && at.isMapValue !== true;
+  const operation = object['Op'] ?? object['Verb'];
+  if (!isMap && typeof operation === 'string' && nonStoringOperation.test(operation)) return null;
+  const keys = Object.keys(object);
+  const tooMany = excess(at.path, keys.length, elementsMax, 'entries');
+  if (tooMany !== null) return tooMany;
+  for (const key of keys) {
+    const inner: Position = isMap
+      ? { ...at, isMapValue: true }
+      : { path: at.path === '' ? key : `${at.path}.${key}`, field: key.toLowerCase(), nameBytesMax: at.nameBytesMax };
+    const problem =
+      excess(`a key of ${at.path}`, Buffer.byteLength(key), at.nameBytesMax, 'bytes') ?? problemIn(object[key], inner);
+    if (problem !== null) return problem;
+  }
+  return null;
+}
+
+function excess(path: string, size: number, sizeMax: number, unit: string): string | null {
+  return size > sizeMax ? `${fieldLimitExceeded}: ${path} has ${size} ${unit}, max: ${sizeMax}` : null;
+}
