@@ -5,9 +5,10 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteHandlerMethod } from 'fastify';
 import { BlockList, isIP } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import { type ByteString, byteStringToUtf8 } from '../lib/index.ts';
+import { type ByteString, byteStringToUtf8, SharedBudget } from '../lib/index.ts';
 import type { Clock, Logger } from '../ports/index.ts';
 import { type Answer, badRequest, empty, type Header, text } from './answer.ts';
+import { bodyLimitOf, unfinishedBytesMax } from './body-limits.ts';
 import { type Connections, hangUp } from './connections.ts';
 import type { Exchange } from './exchange.ts';
 import { methodOf, pathOf, patternAt, routeOf, treeMethod, urlOf } from './go-rules.ts';
@@ -35,7 +36,7 @@ export class Dispatch {
   readonly #connections: Connections;
   readonly #replies: ReplyWriter;
   readonly #shortCut: ShortCut;
-  readonly #context: RequestContext;
+  readonly #context: Omit<RequestContext, 'bodyLimit'>;
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #nodeName: string;
   #writers: BlockList | null;
@@ -58,7 +59,12 @@ export class Dispatch {
     this.#connections = parts.connections;
     this.#replies = parts.replies;
     this.#shortCut = parts.shortCut;
-    this.#context = { clock: parts.clock, onGone: parts.connections.onGone, defaultToken: parts.defaultToken };
+    this.#context = {
+      clock: parts.clock,
+      onGone: parts.connections.onGone,
+      defaultToken: parts.defaultToken,
+      unfinishedBodies: new SharedBudget(() => unfinishedBytesMax(parts.options())),
+    };
     this.#nodeName = parts.nodeName;
     this.#writers = blockListOf(parts.options().allowWriteHttpFrom);
     this.#origins = new Origins({ ...parts.options(), nodeName: parts.nodeName });
@@ -73,6 +79,7 @@ export class Dispatch {
   route(app: FastifyInstance, endpoint: Endpoint, guard?: (request: ApiRequest) => Promise<void>): void {
     const { pattern } = endpoint;
     const suffixAt = pattern.endsWith('/') ? pattern.length : Infinity;
+    const context = { ...this.#context, bodyLimit: () => bodyLimitOf(pattern, this.#options()) };
     this.#endpoints.set(pattern, endpoint);
     app.route({
       method: treeMethod,
@@ -99,7 +106,7 @@ export class Dispatch {
             pretty: this.#options().pretty || query?.has('pretty') === true,
             waitedMs: this.#shortCut.waitedMs(raw),
           },
-          this.#context,
+          context,
         );
         request.asked = asked;
         const refusal = query === null ? empty(500) : (refusalIn(verdict) ?? this.#admit(endpoint, asked));

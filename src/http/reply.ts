@@ -13,9 +13,12 @@ import { answerLast } from './last-answer.ts';
 import type { HttpOptions } from './options.ts';
 import type { Endpoint } from './routes.ts';
 import type { ShortCut } from './short-cut.ts';
+import { SlowReaders } from './slow-readers.ts';
 
 /** Bytes a slow reader of a stream may be behind before lines are left out. */
 const streamBacklogBytesMax = 1024 * 1024;
+/** Shorter responses are not watched: Node.js stops reading requests when this many bytes are unsent. */
+const watchedBytesMin = 16 * 1024;
 
 export class ReplyWriter {
   readonly #clock: Clock;
@@ -23,6 +26,7 @@ export class ReplyWriter {
   readonly #metrics: Metrics;
   readonly #onGone: OnGone;
   readonly #shortCut: ShortCut;
+  readonly #slowReaders: SlowReaders;
   #common: readonly Header[];
   #outbox: (() => void)[] = [];
 
@@ -39,6 +43,7 @@ export class ReplyWriter {
     this.#metrics = parts.metrics;
     this.#onGone = parts.onGone;
     this.#shortCut = parts.shortCut;
+    this.#slowReaders = new SlowReaders(parts);
     this.#common = commonHeaders(parts.options);
   }
 
@@ -81,6 +86,7 @@ export class ReplyWriter {
     }
     if (answer.pieces !== undefined) {
       response.writeHead(answer.status, headers);
+      this.#slowReaders.watch(socket, response, { length: 0 });
       this.#writePieces(response, answer.pieces);
       return;
     }
@@ -125,7 +131,7 @@ export class ReplyWriter {
   };
 
   #writeWhole(exchange: Exchange, { status, close }: Answer, headers: string[], whole: Body | null): void {
-    const { method, incoming, response } = exchange;
+    const { method, incoming, response, socket } = exchange;
     if (response.destroyed) return;
     headers.push('Content-Length', String(whole?.length ?? 0));
     const isLong = whole !== null && whole.length > bytesAtOnceMax;
@@ -141,6 +147,7 @@ export class ReplyWriter {
     }
     response.writeHead(status, headers);
     const body = method === 'HEAD' ? null : whole;
+    if (body !== null && body.length >= watchedBytesMin) this.#slowReaders.watch(socket, response, body);
     if (close === true) return answerLast(exchange, body?.bytes ?? null, { clock: this.#clock, onGone: this.#onGone });
     if (body === null) response.end();
     else if (isLong) this.#writePieces(response, slicesOf(body, this.#clock));
@@ -166,7 +173,11 @@ export class ReplyWriter {
     response.flushHeaders();
     const leave = stream({
       write: (line) => {
-        if (response.destroyed || response.writableLength > streamBacklogBytesMax) return false;
+        if (response.destroyed) return false;
+        if (response.writableLength > streamBacklogBytesMax) {
+          this.#slowReaders.watch(socket, response, { length: streamBacklogBytesMax });
+          return false;
+        }
         response.write(line);
         return true;
       },

@@ -1,17 +1,12 @@
 /** A request as handlers see it: routed, with its query decoded; the body is read only when a handler asks for it. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { type ByteString, byteStringToUtf8 } from '../lib/index.ts';
+import { type ByteString, byteStringToUtf8, type SharedBudget } from '../lib/index.ts';
 import type { Clock } from '../ports/index.ts';
-import { HttpError } from './answer.ts';
+import type { BodyLimit } from './body-limits.ts';
 import { addressOf, type OnGone } from './connections.ts';
 import type { Query } from './query-string.ts';
-
-/**
- * Most bytes any body may have. Consul has no limit outside KV and transactions; without one a single client could
- * take all memory, and no registration comes near it.
- */
-const bodyBytesMax = 32 * 1024 * 1024;
+import { readBody } from './read-body.ts';
 
 /** Why a wait for a client ended: it has gone, or has closed its half of the connection, or the server stops. */
 export class ClientGone extends Error {
@@ -37,6 +32,9 @@ export interface RequestContext {
   readonly onGone: OnGone;
   /** The agent's own token, for requests that bring none. */
   readonly defaultToken: () => string;
+  /** The limit of the route. */
+  readonly bodyLimit: () => BodyLimit;
+  readonly unfinishedBodies: SharedBudget;
 }
 
 export class ApiRequest {
@@ -142,31 +140,13 @@ export class ApiRequest {
 
   /**
    * Reads the whole body.
-   * @param advice follows the text of the refusal.
-   * @throws HttpError 413 beyond `bytesMax`.
+   * @throws HttpError 413 beyond the limits of the route, 429 if too many bodies are unfinished.
    */
-  async body(bytesMax = bodyBytesMax, advice = ''): Promise<Uint8Array> {
-    const tooLarge = (): HttpError =>
-      new HttpError(413, `Request body too large, max size: ${bytesMax} bytes. ${advice}`.trimEnd(), { close: true });
-    if ((this.contentLength ?? 0) > bytesMax) throw tooLarge();
-    const { incoming } = this.#messages;
-    const chunks: Uint8Array[] = [];
-    let length = 0;
-    // By events: an iterator costs a third of a short write.
-    await new Promise<void>((resolve, reject) => {
-      const take = (chunk: Uint8Array): void => {
-        length += chunk.length;
-        if (length <= bytesMax) {
-          chunks.push(chunk);
-          return;
-        }
-        incoming.off('data', take).pause();
-        reject(tooLarge());
-      };
-      const closed = (): void => (incoming.readableEnded ? resolve() : reject(new ClientGone()));
-      if (incoming.readableEnded || incoming.destroyed) closed();
-      else incoming.on('data', take).once('end', resolve).once('error', reject).once('close', closed);
-    });
-    return chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks, length);
+  async body(): Promise<Uint8Array> {
+    const { bodyLimit, unfinishedBodies } = this.#context;
+    const source = { incoming: this.#messages.incoming, contentLength: this.contentLength, client: this.remoteAddress };
+    const body = await readBody(source, bodyLimit(), unfinishedBodies);
+    if (body === null) throw new ClientGone();
+    return body;
   }
 }

@@ -9,6 +9,7 @@ export { inOnePiece } from './in-one-piece.ts';
 export { invariant, unreachable } from './invariant.ts';
 export { multiErrorText } from './multi-error.ts';
 export { PeerBudget } from './peer-budget.ts';
+export { type Reservation, SharedBudget } from './shared-budget.ts';
 export { sorting } from './sorting.ts';
 export { TailBuffer } from './tail-buffer.ts';
 export { Validity } from './validity.ts';

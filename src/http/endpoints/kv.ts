@@ -83,16 +83,6 @@ async function put(api: Api, request: ApiRequest): Promise<Answer> {
     op = 'unlock';
     session = query.get('release');
   }
-  const valueMax = api.options().kvMaxValueSize;
-  const announced = request.contentLength ?? 0;
-  if (announced > valueMax) {
-    throw new HttpError(
-      413,
-      `Request body(${announced} bytes) too large, max size: ${valueMax} bytes. ` +
-        'See https://www.consul.io/docs/agent/options.html#kv_max_value_size.',
-      { close: true },
-    );
-  }
   const write: KVSRequest = {
     ...target,
     Op: op,

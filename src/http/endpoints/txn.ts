@@ -15,7 +15,6 @@ import type { Endpoint } from '../routes.ts';
 
 /** Operations in one transaction. */
 const opsMax = 64;
-const limitDocs = 'See https://www.consul.io/docs/agent/options.html#txn_max_req_len.';
 
 export function txnEndpoints(api: Api): readonly Endpoint[] {
   return [{ pattern: '/v1/txn', ignoresNamespace: true, methods: { PUT: (request) => txn(api, request) } }];
@@ -35,16 +34,8 @@ async function txn(api: Api, request: ApiRequest): Promise<Answer> {
 
 /** @throws HttpError 400 or 413. */
 async function readOps(api: Api, request: ApiRequest): Promise<readonly TxnOp[]> {
-  const { datacenter, kvMaxValueSize, txnMaxRequestSize } = api.options();
-  const bytesMax = Math.max(kvMaxValueSize, txnMaxRequestSize);
-  const announced = request.contentLength ?? 0;
-  if (announced > bytesMax) {
-    throw new HttpError(413, `Request body(${announced} bytes) too large, max size: ${bytesMax} bytes. ${limitDocs}`, {
-      close: true,
-    });
-  }
-  const body = await request.body(bytesMax, limitDocs);
-  const { Ops = [] } = decodeBody(body, txnBody, 'Failed to parse body: ');
+  const { datacenter, kvMaxValueSize } = api.options();
+  const { Ops = [] } = decodeBody(await request.body(), txnBody, 'Failed to parse body: ');
   if (Ops.length > opsMax) {
     throw new HttpError(413, `Transaction contains too many operations (${Ops.length} > ${opsMax})`);
   }
