@@ -38,16 +38,24 @@ async function makeDirectory(path: string): Promise<void> {
 }
 
 /**
- * Opens (and creates) the data directory.
+ * Creates the data directory unless it exists.
  * @throws Error `data_dir "F" is not a directory`, or the system's error with the path.
  */
-export async function openDataDirectory(root: string): Promise<FileStore> {
+export async function createDataDirectory(root: string): Promise<void> {
   const found = await stat(root).catch((error: unknown) => {
     if (isMissing(error)) return undefined;
     throw error;
   });
   if (found && !found.isDirectory()) throw new Error(`data_dir "${root}" is not a directory`);
   if (!found) await makeDirectory(resolve(root));
+}
+
+/**
+ * Opens (and creates) the data directory.
+ * @throws Error `data_dir "F" is not a directory`, or the system's error with the path.
+ */
+export async function openDataDirectory(root: string): Promise<FileStore> {
+  await createDataDirectory(root);
   await Promise.all(directories.map((directory) => removeLeftOver(join(root, directory))));
   let temporaryCount = 0;
   return {

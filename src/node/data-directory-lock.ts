@@ -1,0 +1,177 @@
+/**
+ * Gives one process exclusive use of a data directory.
+ *
+ * Node.js has no `flock`, and a process ID means nothing in another container. The lock is therefore a listening Unix
+ * socket in the directory: the kernel accepts connections to it for exactly as long as its process exists, even a
+ * stopped one, and from every namespace that sees the file. Child processes do not inherit it.
+ *
+ * Each process publishes a socket under a name of its own and then looks for the sockets of others. Of two processes,
+ * the later one to publish always sees the earlier one. A name is never reused and appears only when its socket already
+ * listens, so a socket that refuses a connection is stale for good and can be deleted without a race.
+ */
+import { randomBytes, randomInt } from 'node:crypto';
+import { once } from 'node:events';
+import { closeSync, existsSync, openSync, rmSync } from 'node:fs';
+import { chmod, readdir, rename, rm } from 'node:fs/promises';
+import { connect, createServer } from 'node:net';
+import { join, resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { createDataDirectory } from './data-directory.ts';
+
+const publishedName = /^agent-[0-9a-f]{16}\.lock$/;
+const pendingName = /^agent-[0-9a-f]{16}\.bind$/;
+/** The longest socket path on every platform, in bytes. Node.js silently truncates a longer one. */
+const socketPathBytesMax = 103;
+/** Every user who can enter the directory must be able to test the socket, including one that root left behind. */
+const socketMode = 0o666;
+/** Processes that publish at the same moment all withdraw, and retry after a random pause of up to this many ms. */
+const retryPauseMsMax = 100;
+/** Bounds the retries; two processes almost never collide twice. */
+const attemptsMax = 50;
+/** What `bind` reports on file systems without sockets, such as SMB shares and the shared folders of virtual machines. */
+const unsupportedCodes: ReadonlySet<string> = new Set(['ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EPERM', 'EINVAL']);
+
+export interface DataDirectoryLock {
+  /** Set if the directory cannot hold a lock, in which case nothing keeps a second process out. */
+  readonly warning?: string;
+  /** The exit of the process has the same effect. */
+  release(): void;
+}
+
+class SocketsUnsupported extends Error {}
+
+/**
+ * Creates the directory if necessary and locks it.
+ * @throws Error if another process holds the lock; the directory is unchanged in that case.
+ */
+export async function lockDataDirectory(root: string): Promise<DataDirectoryLock> {
+  await createDataDirectory(root);
+  const directory = new SocketDirectory(resolve(root));
+  try {
+    for (let attempt = 0; attempt < attemptsMax && !(await directory.hasListener()); attempt++) {
+      const own = await directory.publish();
+      if (own !== undefined) {
+        if (!(await directory.hasListener(own.name))) {
+          await directory.removeOthers(own.name);
+          return own;
+        }
+        own.release();
+      }
+      await sleep(randomInt(retryPauseMsMax));
+    }
+  } catch (error) {
+    if (!(error instanceof SocketsUnsupported)) throw error;
+    return {
+      warning: `data_dir "${root}" cannot be locked (${error.message}): make sure that no other agent uses it`,
+      release: () => undefined,
+    };
+  } finally {
+    directory.close();
+  }
+  throw new Error(
+    `data_dir "${root}" is in use by another agent: stop that agent, or choose another directory with -data-dir`,
+  );
+}
+
+/** The lock sockets in one directory. */
+class SocketDirectory {
+  readonly #path: string;
+  #descriptor: number | undefined;
+
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  /** Whether a process listens on a published socket other than `except`. */
+  async hasListener(except?: string): Promise<boolean> {
+    for (const name of await readdir(this.#path)) {
+      if (name !== except && publishedName.test(name) && (await this.#isListening(name))) return true;
+    }
+    return false;
+  }
+
+  /** @returns undefined if the holder of the lock deleted the socket before it was published. */
+  async publish(): Promise<(DataDirectoryLock & { readonly name: string }) | undefined> {
+    const stem = `agent-${randomBytes(8).toString('hex')}`;
+    const [pending, name] = [`${stem}.bind`, `${stem}.lock`];
+    const [pendingPath, path] = [join(this.#path, pending), join(this.#path, name)];
+    const server = createServer((connection) => connection.destroy()).unref();
+    try {
+      await once(server.listen(this.#address(pending)), 'listening');
+    } catch (error) {
+      throw this.#bindError(error as NodeJS.ErrnoException);
+    }
+    // A failed `accept`, for example without free descriptors, does not affect the lock.
+    server.on('error', () => undefined);
+    try {
+      // A file system without permission bits can refuse this, and does not need it.
+      await chmod(pendingPath, socketMode).catch(() => undefined);
+      await rename(pendingPath, path);
+    } catch (error) {
+      server.close();
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+      throw error;
+    }
+    const release = (): void => {
+      process.off('exit', release);
+      server.close();
+      try {
+        rmSync(path, { force: true });
+      } catch {
+        // The socket is stale now, and the next start deletes it.
+      }
+    };
+    process.on('exit', release);
+    return { name, release };
+  }
+
+  /** Deletes what crashed processes left behind. A process that loses its unpublished socket tries again. */
+  async removeOthers(own: string): Promise<void> {
+    for (const name of await readdir(this.#path)) {
+      if (pendingName.test(name) || (name !== own && publishedName.test(name) && !(await this.#isListening(name)))) {
+        await rm(join(this.#path, name), { force: true }).catch(() => undefined);
+      }
+    }
+  }
+
+  close(): void {
+    if (this.#descriptor !== undefined) closeSync(this.#descriptor);
+  }
+
+  async #isListening(name: string): Promise<boolean> {
+    const socket = connect(this.#address(name));
+    try {
+      await once(socket, 'connect');
+      return true;
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      if (code === 'ECONNREFUSED' || code === 'ENOENT' || code === 'ENOTSOCK') return false;
+      // The backlog of a stopped process is full, or the process closed the connection at once.
+      if (code === 'EAGAIN' || code === 'ECONNRESET') return true;
+      throw new Error(
+        `cannot test the lock ${join(this.#path, name)} (${code}): delete it if no other agent uses this data_dir`,
+        { cause: error },
+      );
+    } finally {
+      socket.destroy();
+    }
+  }
+
+  /** The path for `bind` and `connect`. A long path is shortened through a descriptor of the directory. */
+  #address(name: string): string {
+    const path = join(this.#path, name);
+    if (Buffer.byteLength(path) <= socketPathBytesMax) return path;
+    this.#descriptor ??= openSync(this.#path, 'r');
+    const alias = `/proc/self/fd/${this.#descriptor}`;
+    if (!existsSync(alias)) throw new SocketsUnsupported('the path is too long for a Unix socket');
+    return join(alias, name);
+  }
+
+  #bindError(error: NodeJS.ErrnoException): Error {
+    const { code } = error;
+    if (code === undefined) return error;
+    if (unsupportedCodes.has(code)) return new SocketsUnsupported(`cannot create a Unix socket in it: ${code}`);
+    const message = `cannot create a lock in data_dir "${this.#path}": ${code}`;
+    return Object.assign(new Error(message, { cause: error }), { code, path: this.#path });
+  }
+}
