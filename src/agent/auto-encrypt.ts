@@ -126,7 +126,7 @@ export class AutoEncrypt {
   }
 
   async #askAll(): Promise<boolean> {
-    const { servers, sign, logger } = this.#options;
+    const { nodeName, servers, sign, logger } = this.#options;
     const { key, wish } = await this.#wish(unknownTrustDomain);
     for (const address of await servers()) {
       try {
@@ -137,7 +137,13 @@ export class AutoEncrypt {
         return true;
       } catch (error) {
         if (this.#stop.signal.aborted) return false;
-        logger.warn('auto_encrypt: a server did not sign our certificate', { server: address, error });
+        const isDenied = error instanceof Error && /Permission denied|ACL not found/.test(error.message);
+        const fix = `set acl.tokens.agent in the configuration to a token with node:write on "${nodeName}"`;
+        logger.warn('auto_encrypt: a server did not sign our certificate', {
+          server: address,
+          error,
+          ...(isDenied ? { fix } : {}),
+        });
       }
     }
     return false;

@@ -21,6 +21,7 @@ import { unmeasuredCoordinate } from '../model/index.ts';
 import { openAppendFile } from '../node/append-file.ts';
 import { readConfig, readingConfig } from '../node/config-sources.ts';
 import { openDataDirectory } from '../node/data-directory.ts';
+import { lockDataDirectory } from '../node/data-directory-lock.ts';
 import { nodeDisk } from '../node/disk.ts';
 import { DockerodeEngine } from '../node/dockerode-engine.ts';
 import { engineEndpoint } from '../node/engine-endpoint.ts';
@@ -58,6 +59,7 @@ import { openClientSide } from './client-side.ts';
 import type { ClusterSide } from './cluster-side.ts';
 import { CoordinateReports } from './coordinate-reports.ts';
 import { logCrashes } from './crash-log.ts';
+import { warnOfExposedApi } from './exposed-api.ts';
 import { Lifecycle, type Parts } from './lifecycle.ts';
 import { createLocalBackend } from './local-backend.ts';
 import { LocalState } from './local-state.ts';
@@ -130,7 +132,13 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
   }
   try {
     const read = (): Iterator<void, LoadedConfig> => readingConfig(parsed.values, paths);
-    return await new RunningAgent(loaded, read, io, onStarted).run();
+    // The lock precedes the logger, because the log file can be in the data directory.
+    const lock = loaded.config.dataDir === null ? undefined : await lockDataDirectory(loaded.config.dataDir);
+    if (lock?.warning !== undefined) loaded = { ...loaded, warnings: [...loaded.warnings, lock.warning] };
+    const code = await new RunningAgent(loaded, read, io, onStarted).run();
+    // After an exception, parts can still be writing, so the lock is kept until the process exits.
+    lock?.release();
+    return code;
   } catch (error) {
     io.stderr.write(`==> ${error instanceof Error ? error.message : String(error)}\n`);
     const fix = startAdvice(error, loaded.config);
@@ -204,6 +212,7 @@ class RunningAgent {
     const { addresses } = parts;
     this.#banner(parts.nodeId, addresses);
     for (const warning of this.#warnings) this.#logger.warn(warning);
+    warnOfExposedApi(this.#settings.config, this.#logger);
     for (const { text, fix } of sourceWarnings(addresses.facts, addresses.advertise.rungs)) {
       this.#logger.warn(text, { fix });
     }
@@ -269,7 +278,13 @@ class RunningAgent {
       ...rpcTlsLimits(config),
     };
     const streams = new TcpNetwork();
-    const tlsClient = createTlsClient(tlsSettings);
+    // A server connects only to servers, and the mesh CA cannot vouch for those.
+    const configuredIdentity = () => ({ ...this.#settings.tlsFiles, ca: this.#settings.tlsFiles.ca.join('\n') });
+    const tlsClient = createTlsClient(
+      config.server.enabled && config.tls.verifyServerHostname
+        ? { ...tlsSettings, identity: configuredIdentity }
+        : tlsSettings,
+    );
     const fail = (error: Error): void => {
       logger.error('cannot go on; the next start takes up what is on the disk', { error });
       this.#lifecycle.exit(1);
@@ -311,7 +326,7 @@ class RunningAgent {
           http: requestOverHttp,
           files: config.devMode ? undefined : files,
           tls: { client: tlsClient, server: this.#settings.tlsFiles.cert === '' ? null : createTlsServer(tlsSettings) },
-          ca: this.#settings.tlsFiles.ca,
+          ca: () => this.#settings.tlsFiles.ca,
           disk: config.devMode || config.dataDir === null ? undefined : nodeDisk(config.dataDir),
           onClusterChange: validity.clusterChanged,
           onFailure: fail,

@@ -57,6 +57,8 @@ import { autopilotSettings } from './autopilot.ts';
 import type { ClusterSide } from './cluster-side.ts';
 import type { Membership } from './membership.ts';
 import { createOutgoingRpc } from './outgoing-rpc.ts';
+import { requireServerCertificate } from './raft-peer.ts';
+import { serverNameOf } from './server-name.ts';
 import { WanMap } from './wan-map.ts';
 
 /** Where raft keeps its files in the data directory. */
@@ -83,7 +85,7 @@ export interface ServerSideOptions {
   readonly files: FileStore | undefined;
   readonly tls: { readonly client: TlsClient; readonly server: TlsServer | null };
   /** PEM of the authorities that were configured. */
-  readonly ca: readonly string[];
+  readonly ca: () => readonly string[];
   /** The data directory; undefined keeps everything in memory. */
   readonly disk: Disk | undefined;
   /** The replicated state is about to change, or another server leads. */
@@ -161,11 +163,11 @@ export async function openServerSide(options: ServerSideOptions): Promise<Cluste
       ? {
           autoEncrypt: {
             manualCaRoots: options.ca,
-            gossipKey: config.gossip.encrypt,
             verifyServerHostname: config.tls.verifyServerHostname,
           },
         }
       : {}),
+    domain: config.dns.domain,
     configEntries: bootstrapEntries(config),
     serverHealthIntervalMs: config.server.healthIntervalMs,
     acl: { ...aclOptions(config), remote: remoteAclSettings(config) },
@@ -207,6 +209,15 @@ export async function openServerSide(options: ServerSideOptions): Promise<Cluste
     },
     tls: tls.server,
     verifyIncoming: config.tls.verifyIncoming || config.tls.verifyIncomingRpc,
+    ...(config.tls.verifyServerHostname
+      ? {
+          authorizeRaft: (chain) =>
+            requireServerCertificate(chain, {
+              serverName: serverNameOf(config, datacenter),
+              authorities: options.ca(),
+            }),
+        }
+      : {}),
     handshakeTimeoutMs: config.limits.rpcHandshakeTimeoutMs,
     connectionsPerClientMax: config.limits.rpcMaxConnsPerClient,
   });

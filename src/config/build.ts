@@ -310,7 +310,8 @@ export function* buildingConfig({ given, merged, devMode, host, origins, warn }:
       },
     },
     connect: {
-      enabled: c.connect?.enabled ?? false,
+      // The mesh CA signs the certificates of clients, so `allow_tls` enables it, as in Consul.
+      enabled: c.connect?.enabled === true || c.auto_encrypt?.allow_tls === true,
       caProvider: c.connect?.ca_provider ?? '',
       caConfig: caSettings(c),
       meshGatewayWanFederation: c.connect?.enable_mesh_gateway_wan_federation ?? false,

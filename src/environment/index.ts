@@ -1,4 +1,5 @@
 /** The door: what is around us, and which address others shall use. */
+export { isLoopback } from './address.ts';
 export {
   type AdvertiseDecision,
   type AdvertiseSettings,

@@ -3,7 +3,7 @@
  * duplex made of the stream, and its result is a stream again.
  */
 import { Duplex } from 'node:stream';
-import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
+import { connect, createServer, type DetailedPeerCertificate, type Server, type TLSSocket } from 'node:tls';
 import type { Stream, TlsClient, TlsServer, TlsStream } from '../ports/index.ts';
 import { TcpStream } from './tcp-network.ts';
 
@@ -71,7 +71,7 @@ export function createTlsServer(settings: TlsSettings): TlsServer {
         waiting.pop() ??
         createServer({
           ...context(settings, identity),
-          requestCert: clientCertificate === 'required',
+          requestCert: clientCertificate !== 'ignored',
           rejectUnauthorized: clientCertificate === 'required',
           handshakeTimeout: timeoutMs,
           ...(alpn === undefined ? {} : { ALPNProtocols: [...alpn] }),
@@ -126,10 +126,24 @@ async function handshake(
 
 class TlsSocketStream extends TcpStream implements TlsStream {
   readonly alpn: string | null;
+  readonly #socket: TLSSocket;
 
   constructor(socket: TLSSocket, under: Stream) {
     super(socket, under);
     this.alpn = socket.alpnProtocol === false ? null : socket.alpnProtocol;
+    this.#socket = socket;
+  }
+
+  peerChain(): readonly Uint8Array[] {
+    if (!this.#socket.authorized) return [];
+    const chain = new Set<Uint8Array>();
+    // A root is its own issuer, and a peer without a certificate yields an empty object.
+    let certificate: Partial<DetailedPeerCertificate> | undefined = this.#socket.getPeerCertificate(true);
+    while (certificate?.raw !== undefined && !chain.has(certificate.raw)) {
+      chain.add(certificate.raw);
+      certificate = certificate.issuerCertificate;
+    }
+    return [...chain];
   }
 }
 

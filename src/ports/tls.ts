@@ -4,6 +4,8 @@ import type { Stream } from './stream.ts';
 export interface TlsStream extends Stream {
   /** The protocol that both sides chose by ALPN; null when they named none. */
   readonly alpn: string | null;
+  /** The peer's certificates (DER, leaf first). Empty unless the handshake verified the leaf. */
+  peerChain(): readonly Uint8Array[];
 }
 
 export interface TlsServer {
@@ -12,6 +14,7 @@ export interface TlsServer {
   /**
    * Answers the handshake that `stream` begins.
    * @param options.clientCertificate 'required': one that our authority signed, or the handshake fails.
+   *   'optional': the client is asked for one, and the handshake succeeds without it.
    * @param options.alpn protocols to choose from.
    * @param options.timeoutMs for the whole handshake.
    * @throws Error when the handshake fails; the stream is destroyed then.
@@ -19,7 +22,7 @@ export interface TlsServer {
   accept(
     stream: Stream,
     options: {
-      readonly clientCertificate: 'required' | 'ignored';
+      readonly clientCertificate: 'required' | 'optional' | 'ignored';
       readonly alpn?: readonly string[];
       readonly timeoutMs: number;
     },

@@ -2,7 +2,7 @@
  * The server's side of port 8300: takes connections, reads their first byte and hands them to who speaks what follows.
  * What is wrong, too slow or too much is closed without a word, as by the peer.
  */
-import type { Clock, Logger, Stream, TlsServer } from '../ports/index.ts';
+import type { Clock, Logger, Stream, TlsServer, TlsStream } from '../ports/index.ts';
 import { HeldStream } from './held-stream.ts';
 import { alpnCarried, type Carried, selectorMax, selectors } from './selector.ts';
 import { YamuxSession } from './yamux.ts';
@@ -35,6 +35,11 @@ export interface RpcAcceptorOptions {
   readonly tls: TlsServer | null;
   /** `verify_incoming`: nothing in plain, and only with a certificate of our authority. */
   readonly verifyIncoming: boolean;
+  /**
+   * `verify_server_hostname`: throws unless the peer may speak Raft. It receives the peer's verified certificates, which
+   * are none on a connection without TLS.
+   */
+  readonly authorizeRaft?: (peerChain: readonly Uint8Array[]) => void;
   readonly handshakeTimeoutMs?: number;
   readonly connectionsPerClientMax?: number;
 }
@@ -83,6 +88,7 @@ export class RpcAcceptor {
       .catch((error: unknown) => {
         const err = error instanceof Error ? error.message : String(error);
         if (error instanceof GrpcWanted) this.#refuseGrpc(from);
+        else if (error instanceof RaftRefused) this.#logger.warn('refused a Raft connection', { from, err });
         else if (err !== 'EOF') this.#logger.warn('failed to read the first byte of a connection', { from, err });
         connection.destroy();
       })
@@ -116,18 +122,20 @@ export class RpcAcceptor {
     if (byte === selectors.insecure) return this.#insecure(held);
     if (byte === selectors.grpc) throw new GrpcWanted();
     if (verifyIncoming) throw new Error('a connection without TLS while verify_incoming is set');
-    this.#carry(held, carriedBy(byte));
+    this.#carry(held, carriedBy(byte), null);
   }
 
   async #insideTls(held: HeldStream): Promise<void> {
-    const { tls, verifyIncoming } = this.#options;
+    const { tls, verifyIncoming, authorizeRaft } = this.#options;
     if (tls === null) throw new Error('TLS connection attempted, server not configured for TLS');
+    // Whether the connection carries Raft is only known after the handshake.
+    const unlessRequired = authorizeRaft === undefined ? 'ignored' : 'optional';
     const stream = await tls.accept(held, {
-      clientCertificate: verifyIncoming ? 'required' : 'ignored',
+      clientCertificate: verifyIncoming ? 'required' : unlessRequired,
       timeoutMs: this.#handshakeTimeoutMs,
     });
     const inner = new HeldStream(stream);
-    this.#carry(inner, carriedBy(await inner.firstByte()));
+    this.#carry(inner, carriedBy(await inner.firstByte()), stream);
   }
 
   async #native(held: HeldStream): Promise<void> {
@@ -138,7 +146,7 @@ export class RpcAcceptor {
     });
     const carried = stream.alpn === null ? undefined : alpnCarried[stream.alpn];
     if (carried === undefined) throw new Error('a TLS connection without one of our protocols');
-    this.#carry(stream, carried);
+    this.#carry(stream, carried, stream);
   }
 
   async #insecure(held: HeldStream): Promise<void> {
@@ -147,8 +155,9 @@ export class RpcAcceptor {
     doors.insecure(await tls.accept(held, { clientCertificate: 'ignored', timeoutMs: this.#handshakeTimeoutMs }));
   }
 
-  #carry(stream: Stream, carried: Carried): void {
+  #carry(stream: Stream, carried: Carried, tls: TlsStream | null): void {
     const { clock, doors } = this.#options;
+    if (carried === 'raft') this.#authorizeRaft(tls);
     if (carried === 'multiplex') {
       // The session lives as long as its connection, which holds it.
       void new YamuxSession(stream, { clock, role: 'server', onStream: doors.rpc });
@@ -158,9 +167,18 @@ export class RpcAcceptor {
     if (door === undefined) throw new Error(`nobody here speaks ${carried}`);
     door(stream);
   }
+
+  #authorizeRaft(tls: TlsStream | null): void {
+    try {
+      this.#options.authorizeRaft?.(tls?.peerChain() ?? []);
+    } catch (error) {
+      throw new RaftRefused((error as Error).message, { cause: error });
+    }
+  }
 }
 
 class GrpcWanted extends Error {}
+class RaftRefused extends Error {}
 
 function carriedBy(byte: number): Carried {
   switch (byte) {

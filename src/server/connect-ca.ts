@@ -35,6 +35,7 @@ import {
 } from './ca-config.ts';
 import { backdatingMs, hexPairs, makeCaRoot, type NewCaRoot, rfc3339 } from './ca-root.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from './endpoint.ts';
+import { refuseServerNames, type ServerNameScope } from './server-names.ts';
 
 /** How often the leader looks for roots that are out of use, ms. */
 const pruneEveryMs = 3_600_000;
@@ -50,8 +51,6 @@ export interface ConnectCa {
   >;
   /** Signs the authority of another datacenter; rights are looked at elsewhere. @returns PEM. @throws CallError */
   signIntermediate(csr: string): Promise<string>;
-  /** Signs a client agent's first certificate. @throws CallError */
-  signAgent(csr: string): Promise<{ readonly issued: IssuedCert; readonly roots: CARoots }>;
   /** The domain that certificates are valid in; undefined while Connect is off. */
   readonly trustDomain: () => string | undefined;
   /** Names the trust domain, and makes the root unless there is one; a duty of the leader. */
@@ -72,6 +71,8 @@ export function createConnectCa(
     readonly logger: Logger;
     /** Not before somebody asks for it, which nobody may: making it takes as much memory as many services. */
     readonly makesRootWhenAsked: boolean;
+    /** Defines the names that no leaf certificate may have. */
+    readonly serverNames: () => ServerNameScope;
   },
 ): ConnectCa {
   const { store, log, queries, clock, datacenter } = endpoint;
@@ -266,6 +267,7 @@ export function createConnectCa(
 
   const issue = async ({ id, ...wanted }: RequestFor<LeafId>): Promise<IssuedCert> => {
     const config = requireEnabled();
+    refuseServerNames(wanted.dnsNames, options.serverNames());
     await waitForTurn(certificatesPerSecond(config.Config));
     const domain = `${config.ClusterID.slice(0, 8)}.consul`;
     const { index, notBeforeMs, notAfterMs, chain } = await certify({
@@ -319,23 +321,11 @@ export function createConnectCa(
     return pem;
   };
 
-  const signAgent: ConnectCa['signAgent'] = async (csr) => {
-    await requireReady();
-    const { id, ...wanted } = await readAnyRequest(csr);
-    if (id?.kind !== 'agent') throw new CallError('SPIFFE ID in CSR must be an agent ID');
-    if (id.datacenter !== datacenter) throw otherDatacenter(id, datacenter);
-    // Whoever asks for its first certificate cannot know what we are called.
-    const known = { ...id, trustDomain: trustDomain() ?? '' };
-    const issued = await issue({ ...wanted, id: known, uri: spiffeUri(known) });
-    return { issued, roots: rootsOf() };
-  };
-
   return {
     trustDomain,
     start,
     stop: () => pruning?.cancel(),
     signIntermediate,
-    signAgent,
     handlers: {
       'ConnectCA.Roots': async (request, signal) => {
         requireDatacenter(endpoint, request);
@@ -383,8 +373,10 @@ export function createConnectCa(
         requireDatacenter(endpoint, request);
         await requireReady();
         const wanted = await readRequest(request.CSR);
-        refuseStrangers(wanted.id, trustDomain() ?? '', datacenter);
-        return await issue(wanted);
+        // An agent does not know the trust domain before it has its first certificate.
+        const id = wanted.id.kind === 'agent' ? { ...wanted.id, trustDomain: trustDomain() ?? '' } : wanted.id;
+        refuseStrangers(id, trustDomain() ?? '', datacenter);
+        return await issue({ ...wanted, id, uri: id.kind === 'agent' ? spiffeUri(id) : wanted.uri });
       },
     },
   };
@@ -413,11 +405,18 @@ export async function readRequest(csr: string): Promise<RequestFor<LeafId>> {
   return { ...request, id };
 }
 
+/** @throws CallError unless `csr` is a valid request for the certificate of an agent. */
+export async function requireAgentRequest(csr: string): Promise<void> {
+  const { id } = await readAnyRequest(csr);
+  if (id?.kind !== 'agent') throw new CallError('SPIFFE ID in CSR must be an agent ID');
+}
+
 async function readAnyRequest(
   csr: string,
 ): Promise<Omit<RequestFor<SpiffeId>, 'id'> & { readonly id: SpiffeId | null }> {
   try {
     const { uris, ...request } = await readCertificateRequest(csr);
+    if (uris.length > 1) throw new CallError(`CSR SAN contains an invalid number of URIs: ${uris.length}`);
     const [uri = ''] = uris;
     return { ...request, id: parseSpiffeId(uri), uri };
   } catch (error) {

@@ -20,8 +20,8 @@ import { type AclEndpoint, requirePrimary } from './acl/endpoint.ts';
 import { legacyOf } from './acl/legacy.ts';
 import { permissionDenied, tokenNotFound } from './acl/resolver.ts';
 import { managementToken } from './acl/tokens.ts';
-import type { AutoEncryptSettings } from './auto-encrypt.ts';
-import type { InsecureCallName } from './cluster.ts';
+import { type AutoEncryptSettings, signClientCertificate } from './auto-encrypt.ts';
+import type { InsecureCallName, ServersCaller } from './cluster.ts';
 import { type CommandLog, neverHeardNs } from './command-log.ts';
 import type { ConnectCa } from './connect-ca.ts';
 import { queryMeta, requireDatacenter } from './endpoint.ts';
@@ -176,24 +176,11 @@ function* tokensOf({ store, resolver }: AclEndpoint, accessors: Iterable<string>
 /** Calls of clients without a certificate. */
 export function insecureHandlers(
   datacenter: string,
-  connectCa: ConnectCa,
+  caller: ServersCaller,
   settings: AutoEncryptSettings | undefined,
 ): ServerHandlers<InsecureCallName> {
   return {
-    'AutoEncrypt.Sign': async (request) => {
-      requireDatacenter({ datacenter }, request);
-      if (settings === undefined) {
-        throw new CallError('AutoEncrypt.AllowTLS must be enabled in order to use this endpoint');
-      }
-      const { issued, roots } = await connectCa.signAgent(request.CSR);
-      return {
-        IssuedCert: issued,
-        ConnectCARoots: roots,
-        ManualCARoots: settings.manualCaRoots,
-        GossipKey: settings.gossipKey,
-        VerifyServerHostname: settings.verifyServerHostname,
-      };
-    },
+    'AutoEncrypt.Sign': (request, signal) => signClientCertificate({ datacenter, caller, settings }, request, signal),
     'AutoConfig.InitialConfiguration': () => Promise.reject(new CallError('Auto Config is disabled')),
   };
 }

@@ -133,6 +133,8 @@ export interface ServerOptions {
   readonly rpcHoldTimeoutMs?: number;
   /** For clients that have no certificate yet (`auto_encrypt.allow_tls`); without it their calls are refused. */
   readonly autoEncrypt?: AutoEncryptSettings;
+  /** The domain in the certificate name of servers, `server.<dc>.<domain>`. The default is `consul`. */
+  readonly domain?: string;
   /**
    * Off by default. `masterToken`: secret of a token that has all rights from the start, "" for none. `remote`: how tokens
    * are taken that only the primary datacenter knows.
@@ -267,6 +269,7 @@ export function createServer(options: ServerOptions): Server {
     ...(options.connectSettings && { settings: options.connectSettings }),
     logger,
     makesRootWhenAsked: options.connectRootWhenAsked ?? false,
+    serverNames: () => ({ domain: options.domain ?? 'consul', datacenters: [datacenter, ...otherDatacenters()] }),
   });
   const timers = new SessionTimers({ store, log, clock, logger, metrics, datacenter });
   const elsewhere = primary.isHere ? undefined : tokensOfPrimary(primary, { ...options, logger });
@@ -459,7 +462,6 @@ export function createServer(options: ServerOptions): Server {
     ...enforced(unguarded, { resolver, store }),
     ...serverCallHandlers(aclEndpoint, connectCa),
   };
-  const insecure = insecureHandlers(datacenter, connectCa, options.autoEncrypt);
   const snapshots = new ServerSnapshots({
     log,
     forwarding,
@@ -503,6 +505,7 @@ export function createServer(options: ServerOptions): Server {
     updates.stop();
     queries.stop(reason);
   };
+  const insecure = insecureHandlers(datacenter, { call: answer }, options.autoEncrypt);
   let led = false;
 
   return {

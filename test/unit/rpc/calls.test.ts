@@ -575,7 +575,10 @@ describe('the first byte', () => {
 
   test.each(['08', '0308'])('of gRPC is not taken for TLS, and is known inside it: %s', async (bytes) => {
     // TLS that changes nothing.
-    const tls: TlsServer = { mutual: true, accept: async (stream) => Object.assign(stream, { alpn: null }) };
+    const tls: TlsServer = {
+      mutual: true,
+      accept: async (stream) => Object.assign(stream, { alpn: null, peerChain: () => [] }),
+    };
     const { open, lines } = door({ tls });
     expect((await open(bytes)).seen.closed).toBeDefined();
     expect(lines.join()).toContain('use_streaming_backend = false');

@@ -173,7 +173,7 @@ describe('certificates', () => {
   beforeEach(async () => {
     single = singleServer({
       connectEnabled: true,
-      autoEncrypt: { manualCaRoots: ['PEM'], gossipKey: 'key', verifyServerHostname: true },
+      autoEncrypt: { manualCaRoots: () => ['PEM'], verifyServerHostname: true },
     });
     await single.server.start();
     trustDomain = (await single.call('ConnectCA.Roots', {})).TrustDomain;
@@ -187,7 +187,7 @@ describe('certificates', () => {
       IssuedCert: { Agent: 'n1', AgentURI: uri, Service: '' },
       ConnectCARoots: { TrustDomain: trustDomain },
       ManualCARoots: ['PEM'],
-      GossipKey: 'key',
+      GossipKey: '',
       VerifyServerHostname: true,
     });
     const certificate = new X509Certificate(reply.IssuedCert.CertPEM);
