@@ -1,5 +1,5 @@
 /** The plug-ins of the HTTP server, each with its endpoints and what holds for them alone. */
-import type { FastifyPluginCallback } from 'fastify';
+import type { FastifyInstance, FastifyPluginCallback } from 'fastify';
 import type { Snapshots } from '../server/index.ts';
 import { guardOf } from './agent-acl.ts';
 import { text } from './answer.ts';
@@ -7,6 +7,9 @@ import type { Api } from './api.ts';
 import type { Dispatch } from './dispatch.ts';
 import { apiEndpoints, profilingEndpoints, requireDebug, uiEndpoints } from './endpoints/index.ts';
 import { redirect, treeMethod } from './go-rules.ts';
+import type { ApiRequest } from './request.ts';
+import { requireDeclared } from './route-permissions.ts';
+import type { Endpoint } from './routes.ts';
 
 interface Parts {
   readonly api: Api;
@@ -15,16 +18,27 @@ interface Parts {
   readonly snapshots: Snapshots | undefined;
 }
 
+/** @throws Error if the endpoint has a method without a declared permission. */
+function register(
+  app: FastifyInstance,
+  dispatch: Dispatch,
+  endpoint: Endpoint,
+  guard?: (request: ApiRequest) => Promise<void>,
+): void {
+  requireDeclared(endpoint.declaredAs ?? endpoint.pattern, Object.keys(endpoint.methods));
+  dispatch.route(app, endpoint, guard);
+}
+
 /** `/v1/`. */
 export const apiPlugin: FastifyPluginCallback<Parts> = (app, { api, dispatch, snapshots }, done) => {
-  for (const endpoint of apiEndpoints(api, snapshots)) dispatch.route(app, endpoint, guardOf(api, endpoint));
+  for (const endpoint of apiEndpoints(api, snapshots)) register(app, dispatch, endpoint, guardOf(api, endpoint));
   done();
 };
 
 /** The files of the UI, and the way to them. */
 export const uiPlugin: FastifyPluginCallback<Parts> = (app, { api, dispatch }, done) => {
   const { ui } = api.options();
-  for (const endpoint of uiEndpoints(api)) dispatch.route(app, endpoint);
+  for (const endpoint of uiEndpoints(api)) register(app, dispatch, endpoint);
   if (ui?.contentPath !== '/') {
     const handler = dispatch.outside(({ method }) =>
       ui === null ? text(200, 'Consul Agent') : redirect(method, ui.contentPath, ''),
@@ -37,6 +51,6 @@ export const uiPlugin: FastifyPluginCallback<Parts> = (app, { api, dispatch }, d
 /** `/debug/pprof/`. */
 export const profilingPlugin: FastifyPluginCallback<Parts> = (app, { api, dispatch }, done) => {
   app.addHook('preHandler', ({ asked }) => requireDebug(api, asked));
-  for (const endpoint of profilingEndpoints(api)) dispatch.route(app, endpoint);
+  for (const endpoint of profilingEndpoints(api)) register(app, dispatch, endpoint);
   done();
 };

@@ -1,13 +1,19 @@
 export {
   type AclSettings,
   Authorizer,
+  callPermissions,
   createRemoteResolver,
   type DownPolicy,
   downPolicies,
+  filteredBy,
+  isPublic,
+  type Permission,
   policyFromTemplate,
   policyTemplates,
+  provenBy,
   type RemoteAclSettings,
   type RemoteResolver,
+  requires,
   translateRules,
 } from './acl/index.ts';
 export { blockingQueriesMax, defaultQueryTimeMsDefault, maxQueryTimeMsDefault } from './blocking-queries.ts';

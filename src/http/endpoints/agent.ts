@@ -28,6 +28,7 @@ import { agentSelfBody } from '../json/nested-lists.ts';
 import { agentServiceView, checkView, memberView } from '../json/record-view.ts';
 import { parseBool, parseIndex, parseWaitMs } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
+import type { RouteWith } from '../route-permissions.ts';
 import type { Endpoint, Handler } from '../routes.ts';
 import { agentHealthEndpoints } from './agent-health.ts';
 import { setAgentToken } from './agent-token.ts';
@@ -38,9 +39,9 @@ const waitJitterDivisor = 16;
 
 export function agentEndpoints(api: Api): readonly Endpoint[] {
   const { agent } = api;
-  const get = (pattern: string, handler: Handler): Endpoint => ({ pattern, methods: { GET: handler } });
+  const get = (pattern: RouteWith<'GET'>, handler: Handler): Endpoint => ({ pattern, methods: { GET: handler } });
   /** A change without an answer of its own. */
-  const put = (pattern: string, change: (request: ApiRequest) => Promise<void>): Endpoint => ({
+  const put = (pattern: RouteWith<'PUT'>, change: (request: ApiRequest) => Promise<void>): Endpoint => ({
     pattern,
     methods: {
       PUT: async (request) => {
@@ -49,7 +50,7 @@ export function agentEndpoints(api: Api): readonly Endpoint[] {
       },
     },
   });
-  const ttl = (pattern: string, status: CheckStatus): Endpoint =>
+  const ttl = (pattern: RouteWith<'PUT'>, status: CheckStatus): Endpoint =>
     put(pattern, (request) => agent.updateTtlCheck(request.name, status, request.query.get('note')));
   return [
     get('/v1/agent/self', async (request) => jsonBody(await agentSelfBody(await agent.self(), request))),
@@ -168,7 +169,10 @@ const localServices = new MapEncoder<NodeService>((service) => agentServiceView(
 const localChecks = new MapEncoder<HealthCheck>((check) => checkView({ ...check, CreateIndex: 0, ModifyIndex: 0 }));
 
 function localLists(api: Api): readonly Endpoint[] {
-  const get = (pattern: string, list: (request: ApiRequest, authorizer: Authorizer | null) => Later): Endpoint => ({
+  const get = (
+    pattern: RouteWith<'GET'>,
+    list: (request: ApiRequest, authorizer: Authorizer | null) => Later,
+  ): Endpoint => ({
     pattern,
     remembered: 'agent',
     methods: {

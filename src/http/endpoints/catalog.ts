@@ -26,6 +26,7 @@ import {
   readWithMeta,
 } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
+import type { RouteWith } from '../route-permissions.ts';
 import type { Endpoint, Handler } from '../routes.ts';
 import { wanAddresses } from './wan-addresses.ts';
 
@@ -34,12 +35,12 @@ const serviceNodes = new ListEncoder(serviceNodeView);
 const tagsByService = new MapEncoder((tags: readonly string[]) => tags, { areKept: false });
 
 export function catalogEndpoints(api: Api): readonly Endpoint[] {
-  const get = (pattern: string, handler: (api: Api, request: ApiRequest) => Promise<Answer>): Endpoint => ({
+  const get = (pattern: RouteWith<'GET'>, handler: (api: Api, request: ApiRequest) => Promise<Answer>): Endpoint => ({
     pattern,
     methods: { GET: (request) => handler(api, request) },
   });
   const ofState: Pick<Endpoint, 'remembered'> = { remembered: 'cluster' };
-  const put = (pattern: string, handler: Handler): Endpoint => ({ pattern, methods: { PUT: handler } });
+  const put = (pattern: RouteWith<'PUT'>, handler: Handler): Endpoint => ({ pattern, methods: { PUT: handler } });
   return [
     put('/v1/catalog/register', (request) => register(api, request)),
     put('/v1/catalog/deregister', (request) => deregister(api, request)),

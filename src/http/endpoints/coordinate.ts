@@ -6,6 +6,7 @@ import { type Decode, decodeBody, DecodeError, list, string, struct } from '../j
 import { jsonList } from '../json/encoders.ts';
 import { metaHeaders, parseReadOptions, parseTarget, readSignal, readWithMeta } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
+import type { RouteWith } from '../route-permissions.ts';
 import type { Endpoint, Handler } from '../routes.ts';
 
 const float: Decode<number> = (value, field) => {
@@ -33,9 +34,9 @@ const entryView = ({ Node, Segment, Coord }: NodeCoordinate): unknown => ({
 });
 
 export function coordinateEndpoints(api: Api): readonly Endpoint[] {
-  const endpoint = (
-    method: 'GET' | 'PUT',
-    pattern: string,
+  const endpoint = <M extends 'GET' | 'PUT'>(
+    method: M,
+    pattern: RouteWith<M>,
     handler: (api: Api, request: ApiRequest) => Promise<Answer>,
   ): Endpoint => {
     const enabled: Handler = (request) => {

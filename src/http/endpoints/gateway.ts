@@ -5,12 +5,13 @@ import type { Api } from '../api.ts';
 import { ServiceLineEncoder } from '../json/nested-lists.ts';
 import { metaHeaders, parseReadOptions, readSignal, readWithMeta } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
+import type { RouteWith } from '../route-permissions.ts';
 import type { Endpoint } from '../routes.ts';
 import { summarizeServices } from './service-summary.ts';
 import { readEvenWithoutLeader } from './ui-data.ts';
 
 export function gatewayEndpoints(api: Api): readonly Endpoint[] {
-  const get = (pattern: string, handler: (api: Api, request: ApiRequest) => Promise<Answer>): Endpoint => ({
+  const get = (pattern: RouteWith<'GET'>, handler: (api: Api, request: ApiRequest) => Promise<Answer>): Endpoint => ({
     pattern,
     methods: { GET: (request) => handler(api, request) },
   });

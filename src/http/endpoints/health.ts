@@ -16,6 +16,7 @@ import {
   readWithMeta,
 } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
+import type { RouteWith } from '../route-permissions.ts';
 import type { Endpoint } from '../routes.ts';
 import { nodeName, serviceRequest } from './catalog.ts';
 import { wanAddresses } from './wan-addresses.ts';
@@ -24,7 +25,7 @@ const checks = new ListEncoder(checkView);
 const entries = new ListEncoder(checkServiceNodeView, { numberOf: ({ Service }) => Service.ModifyIndex });
 
 export function healthEndpoints(api: Api): readonly Endpoint[] {
-  const get = (pattern: string, handler: (request: ApiRequest) => Promise<Answer>): Endpoint => ({
+  const get = (pattern: RouteWith<'GET'>, handler: (request: ApiRequest) => Promise<Answer>): Endpoint => ({
     pattern,
     methods: { GET: handler },
     remembered: 'cluster',

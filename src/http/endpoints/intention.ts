@@ -14,7 +14,8 @@ import { DecodeError, decodeBody, ignored, int, map, string, struct } from '../j
 import { ListEncoder } from '../json/encoders.ts';
 import { metaHeaders, parseReadOptions, parseTarget, readSignal, readWithMeta } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint } from '../routes.ts';
+import type { RoutePattern } from '../route-permissions.ts';
+import type { Endpoint, HandlersOf } from '../routes.ts';
 
 const intentionBody = struct<Intention>({
   ID: ['ID', string],
@@ -62,7 +63,7 @@ function intentionView(intention: Intention): Readonly<Record<string, unknown>> 
 const intentions = new ListEncoder(intentionView);
 
 export function intentionEndpoints(api: Api): readonly Endpoint[] {
-  const endpoint = (pattern: string, methods: Endpoint['methods']): Endpoint => ({
+  const endpoint = <P extends RoutePattern>(pattern: P, methods: HandlersOf<P>): Endpoint => ({
     pattern,
     methods,
     ignoresNamespace: true,

@@ -6,7 +6,7 @@ import { json } from '../answer.ts';
 import type { Endpoint } from '../routes.ts';
 
 export function nothingSharedEndpoints(): readonly Endpoint[] {
-  return ['/v1/peerings', '/v1/exported-services'].map((pattern) => ({
+  return (['/v1/peerings', '/v1/exported-services'] as const).map((pattern): Endpoint => ({
     pattern,
     methods: { GET: (request) => json(request, []) },
   }));

@@ -6,7 +6,8 @@ import type { Api } from '../api.ts';
 import { bool, decodeBody, durationNs, ignored, string, struct, uint } from '../json/decode.ts';
 import { parseReadOptions, parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint } from '../routes.ts';
+import type { RoutePattern } from '../route-permissions.ts';
+import type { Endpoint, HandlersOf } from '../routes.ts';
 import { parseUint64, toIndex } from './kv.ts';
 
 const autopilotBody = struct<AutopilotConfig>({
@@ -23,7 +24,7 @@ const autopilotBody = struct<AutopilotConfig>({
 });
 
 export function operatorEndpoints(api: Api): readonly Endpoint[] {
-  const endpoint = (pattern: string, methods: Endpoint['methods']): Endpoint => ({
+  const endpoint = <P extends RoutePattern>(pattern: P, methods: HandlersOf<P>): Endpoint => ({
     pattern,
     methods,
     ignoresNamespace: true,

@@ -9,6 +9,7 @@ import { authorize } from '../agent-acl.ts';
 import { type Answer, Body, HttpError, text } from '../answer.ts';
 import type { Api } from '../api.ts';
 import type { ApiRequest } from '../request.ts';
+import type { RouteWith } from '../route-permissions.ts';
 import type { Endpoint, Handler } from '../routes.ts';
 
 /** Length of a profile that is not asked for by `seconds`. */
@@ -47,18 +48,20 @@ export function profilingEndpoints(api: Api): readonly Endpoint[] {
       profiling = false;
     }
   };
-  const get = (pattern: string, handler: Handler): Endpoint => ({
-    pattern: `/debug/pprof/${pattern}`,
+  const get = (pattern: RouteWith<'GET'>, handler: Handler): Endpoint => ({
+    pattern,
     methods: { GET: handler },
     ignoresNamespace: true,
   });
   return [
-    get('', ({ suffix }) => (suffix === '' ? text(200, index) : text(404, 'Unknown profile'))),
-    get('heap', () => download(JSON.stringify({ heap: getHeapStatistics(), spaces: getHeapSpaceStatistics() }))),
-    get('goroutine', () => text(200, waitingFor())),
-    get('cmdline', () => text(200, process.argv.join('\0'))),
-    get('profile', (request) => profile(request, profileSecondsDefault)),
-    get('trace', (request) => profile(request, traceSecondsDefault)),
+    get('/debug/pprof/', ({ suffix }) => (suffix === '' ? text(200, index) : text(404, 'Unknown profile'))),
+    get('/debug/pprof/heap', () =>
+      download(JSON.stringify({ heap: getHeapStatistics(), spaces: getHeapSpaceStatistics() })),
+    ),
+    get('/debug/pprof/goroutine', () => text(200, waitingFor())),
+    get('/debug/pprof/cmdline', () => text(200, process.argv.join('\0'))),
+    get('/debug/pprof/profile', (request) => profile(request, profileSecondsDefault)),
+    get('/debug/pprof/trace', (request) => profile(request, traceSecondsDefault)),
   ];
 }
 

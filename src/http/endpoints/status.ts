@@ -2,10 +2,11 @@
 import { json } from '../answer.ts';
 import type { Api } from '../api.ts';
 import { parseReadOptions, parseTarget } from '../read-options.ts';
+import type { RouteWith } from '../route-permissions.ts';
 import type { Endpoint } from '../routes.ts';
 
 export function statusEndpoints(api: Api): readonly Endpoint[] {
-  const get = (pattern: string, call: 'Status.Leader' | 'Status.Peers'): Endpoint => ({
+  const get = (pattern: RouteWith<'GET'>, call: 'Status.Leader' | 'Status.Peers'): Endpoint => ({
     pattern,
     ignoresNamespace: true,
     methods: {

@@ -37,6 +37,7 @@ export function uiEndpoints(api: Api): readonly Endpoint[] {
   return [
     {
       pattern: contentPath,
+      declaredAs: '/ui/',
       methods: {
         GET: async ({ suffix }) => (dir === '' ? await builtIn.answer(suffix) : await file(dir, suffix)),
       },
