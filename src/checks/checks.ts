@@ -3,6 +3,7 @@
  * through one callback; who stores and spreads them is not known here.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { redactUrlPasswords } from '../lib/index.ts';
 import { checkTypeOf, type CheckDefinition, type CheckStatus } from '../model/index.ts';
 import type { Clock, DockerEngine, Logger, Metrics, ProcessRunner, Random } from '../ports/index.ts';
 import { AliasCheck, type AliasSource } from './alias.ts';
@@ -177,7 +178,7 @@ class CheckSet implements Checks {
     const outputBytesMax = outputLimit(options.outputMaxSize ?? outputBytesDefault, definition.outputMaxSize);
     const log = new StatusLog(logger, checkId, initial.restored === true ? initial.status : undefined);
     const take = (status: CheckStatus, whole: string, isEarly: boolean): void => {
-      const output = options.discardOutput === true ? '' : whole;
+      const output = options.discardOutput === true ? '' : redactUrlPasswords(whole);
       log.tell(status, output, isEarly);
       this.#deps.onStatus(checkId, status, output);
     };
@@ -205,7 +206,8 @@ class CheckSet implements Checks {
       const source = this.#deps.aliasSource;
       return { kind: 'alias', check: new AliasCheck({ target, source, clock, outputBytesMax, onStatus }) };
     }
-    const runner = this.#runner(type, definition, outputBytesMax);
+    const timeoutMs = timeoutMsOf(type, definition);
+    const runner = this.#runner(type, definition, timeoutMs, outputBytesMax);
     if (runner === undefined) return { kind: 'none' };
     const asked = definition.intervalMs ?? 0;
     const intervalMs = effectiveIntervalMs(asked);
@@ -221,7 +223,7 @@ class CheckSet implements Checks {
     const isAwaited = initial.restored === true || initial.isAwaited === true;
     const schedule = new Schedule({ intervalMs, isAwaited, random });
     const limiter = this.#limiter(type);
-    const parts = { checkId, type, schedule, runner, thresholds, limiter, clock, logger, metrics };
+    const parts = { checkId, type, schedule, runner, timeoutMs, thresholds, limiter, clock, logger, metrics };
     const check = new IntervalCheck({
       ...parts,
       onStatus: (status, output) => take(status, output, schedule.isEager),
@@ -235,10 +237,14 @@ class CheckSet implements Checks {
     return limiter;
   }
 
-  #runner(type: string, definition: CheckDefinition, outputBytesMax: number): CheckRunner | undefined {
+  #runner(
+    type: string,
+    definition: CheckDefinition,
+    timeoutMs: number,
+    outputBytesMax: number,
+  ): CheckRunner | undefined {
     const { clock, processRunner, docker, options = {} } = this.#deps;
     const argv = definition.scriptArgs ?? [];
-    const timeoutMs = (byDefault: number): number => definition.timeoutMs || byDefault;
     const tls = {
       skipVerify: definition.tlsSkipVerify ?? false,
       serverName: definition.tlsServerName,
@@ -254,46 +260,46 @@ class CheckSet implements Checks {
           header: definition.header ?? {},
           body: definition.body ?? '',
           disableRedirects: definition.disableRedirects ?? false,
-          timeoutMs: timeoutMs(networkTimeoutMsDefault),
+          timeoutMs,
           outputBytesMax,
           ...tls,
         });
       case 'tcp':
         return tcpRunner({
           target: definition.tcp ?? '',
-          timeoutMs: timeoutMs(networkTimeoutMsDefault),
+          timeoutMs,
           clock,
           ...(definition.tcpUseTls === true && { secure: tls }),
         });
       case 'udp':
-        return udpRunner({ target: definition.udp ?? '', timeoutMs: timeoutMs(networkTimeoutMsDefault), clock });
+        return udpRunner({ target: definition.udp ?? '', timeoutMs, clock });
       case 'h2ping':
         return h2pingRunner({
           target: definition.h2ping ?? '',
-          timeoutMs: timeoutMs(networkTimeoutMsDefault),
+          timeoutMs,
           useTls: definition.h2pingUseTls ?? true,
           ...tls,
         });
       case 'os_service':
         return osServiceRunner({
           name: definition.osService ?? '',
-          timeoutMs: timeoutMs(scriptTimeoutMsDefault),
+          timeoutMs,
           processRunner,
         });
       case 'grpc':
         return grpcRunner({
           target: definition.grpc ?? '',
-          timeoutMs: timeoutMs(networkTimeoutMsDefault),
+          timeoutMs,
           useTls: definition.grpcUseTls ?? false,
           ...tls,
         });
       case 'script':
-        return scriptRunner({ argv, timeoutMs: timeoutMs(scriptTimeoutMsDefault), outputBytesMax, processRunner });
+        return scriptRunner({ argv, timeoutMs, outputBytesMax, processRunner });
       case 'docker':
         return dockerRunner({
           containerId: definition.dockerContainerId ?? '',
           argv,
-          timeoutMs: timeoutMs(dockerTimeoutMsDefault),
+          timeoutMs,
           outputBytesMax,
           engine: docker,
         });
@@ -301,6 +307,12 @@ class CheckSet implements Checks {
         return undefined;
     }
   }
+}
+
+function timeoutMsOf(type: string, { timeoutMs = 0 }: CheckDefinition): number {
+  if (timeoutMs > 0) return timeoutMs;
+  if (type === 'docker') return dockerTimeoutMsDefault;
+  return type === 'script' || type === 'os_service' ? scriptTimeoutMsDefault : networkTimeoutMsDefault;
 }
 
 /** The parts of a definition that change how a check runs; fields that are undefined do not differ from absent ones. */

@@ -10,6 +10,9 @@ import { statusOfExitCode, type CheckRunner } from './runner.ts';
 /** `timeout` of a docker check that names none, ms: as for scripts (the peer has none and hangs for ever). */
 export const dockerTimeoutMsDefault = 30_000;
 
+/** The timeout applies to the command. A busy engine needs this much more time to create, inspect or kill it, in ms. */
+const engineGraceMs = 5_000;
+
 export function dockerRunner(options: {
   readonly containerId: string;
   readonly argv: readonly string[];
@@ -19,6 +22,7 @@ export function dockerRunner(options: {
 }): CheckRunner {
   const { containerId, argv, timeoutMs, outputBytesMax } = options;
   return {
+    graceMs: engineGraceMs,
     async run(report, signal) {
       const engine = options.engine();
       if (engine === undefined) {

@@ -1,10 +1,10 @@
 /** Checks that ping a server of HTTP/2: it must take the connection and answer a PING frame. */
-import { isIP } from 'node:net';
 import type { Clock } from '../ports/index.ts';
 import { dialErrorText, splitHostPort } from './dial-error.ts';
 import { look } from './network-look.ts';
 import type { CheckResult, CheckRunner } from './runner.ts';
-import { type CheckTls, secureContextOf } from './tls-options.ts';
+import { openHttp2Session } from './target-socket.ts';
+import type { CheckTls } from './tls-options.ts';
 
 export function h2pingRunner(options: {
   readonly target: string;
@@ -15,11 +15,11 @@ export function h2pingRunner(options: {
   readonly tls: CheckTls;
   readonly clock: Clock;
 }): CheckRunner {
-  const { target, useTls, skipVerify } = options;
+  const { target, useTls } = options;
   return {
     async run(report, signal) {
-      const host = splitHostPort(target)?.host;
-      if (host === undefined) {
+      const address = splitHostPort(target);
+      if (address === undefined) {
         report({ status: 'critical', output: `dial tcp: address ${target}: missing port in address` });
         return;
       }
@@ -27,29 +27,17 @@ export function h2pingRunner(options: {
         status: 'critical',
         output: `Failed to send ping to ${target}: no answer in time`,
       });
-      const { connect } = await import('node:http2');
-      signal.throwIfAborted();
       await look({ ...options, onTimeout, report, signal }, (end) => {
         const fail = (error: unknown): void => end({ status: 'critical', output: dialErrorText(error, target) });
-        const session = connect(`${useTls ? 'https' : 'http'}://${host === '' ? `localhost${target}` : target}`, {
-          ...(useTls && {
-            secureContext: secureContextOf(options.tls, skipVerify),
-            rejectUnauthorized: !skipVerify,
-            servername: options.serverName ?? (isIP(host) === 0 ? host : ''),
-          }),
-        });
-        session.once('error', fail);
+        const { session, close } = openHttp2Session(address, useTls ? options : undefined, fail);
         session.once('connect', () => {
+          if (session.destroyed) return;
           session.ping((error) => {
             if (error === null) end({ status: 'passing', output: 'HTTP2 ping was successful' });
             else fail(error);
           });
         });
-        return () => {
-          session.removeAllListeners();
-          session.on('error', () => undefined);
-          session.destroy();
-        };
+        return close;
       });
     },
   };

@@ -5,17 +5,20 @@
 import { request as httpRequest, type ClientRequest, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { isIP } from 'node:net';
-import type { Readable } from 'node:stream';
+import type { Duplex, Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import { TailBuffer, hostPort } from '../lib/index.ts';
+import { TailBuffer, hostPort, redactUrl } from '../lib/index.ts';
 import type { CheckStatus } from '../model/index.ts';
 import type { Clock } from '../ports/index.ts';
 import { dialErrorText } from './dial-error.ts';
-import type { CheckRunner } from './runner.ts';
+import { look } from './network-look.ts';
+import type { CheckResult, CheckRunner } from './runner.ts';
 import { type CheckTls, secureContextOf } from './tls-options.ts';
 
 export const userAgentDefault = 'Consul Health Check';
 const redirectsMax = 10;
+/** Reading stops after this many bytes of the decompressed body, so that an endless response does not occupy the CPU. */
+const bodyBytesMax = 8 * 1024 * 1024;
 
 export interface HttpCheckOptions {
   readonly url: string;
@@ -34,38 +37,40 @@ export interface HttpCheckOptions {
 }
 
 export function httpRunner(options: HttpCheckOptions): CheckRunner {
-  const { url, method, timeoutMs, clock } = options;
+  const { method } = options;
+  const url = redactUrl(options.url);
+  const failure = (reason: string): CheckResult => ({
+    status: 'critical',
+    output: `${method.slice(0, 1)}${method.slice(1).toLowerCase()} ${JSON.stringify(url)}: ${reason}`,
+  });
   return {
-    async run(report, signal) {
-      const cut = new AbortController();
-      const onAbort = (): void => cut.abort();
-      signal.addEventListener('abort', onAbort, { once: true });
-      let timedOut = false;
-      const timer = clock.after(timeoutMs, () => {
-        timedOut = true;
-        cut.abort();
+    run(report, signal) {
+      const tail = new TailBuffer(options.outputBytesMax);
+      let response: IncomingMessage | undefined;
+      // Once the headers have arrived, the status code decides, even if the body does not end in time.
+      const result = (): CheckResult => {
+        if (response === undefined) {
+          return failure('context deadline exceeded (Client.Timeout exceeded while awaiting headers)');
+        }
+        const { statusCode = 0, statusMessage = '' } = response;
+        const body = Buffer.from(tail.bytes()).toString('utf8');
+        return {
+          status: statusOf(statusCode),
+          output: `HTTP ${method} ${url}: ${statusCode} ${statusMessage} Output: ${body}`,
+        };
+      };
+      return look({ ...options, onTimeout: result, report, signal }, (end) => {
+        const cut = new AbortController();
+        const exchange = async (): Promise<void> => {
+          response = await follow(options, cut.signal);
+          await readTail(response, tail);
+        };
+        exchange().then(
+          () => end(result()),
+          (error: Error) => end(failure(error.message)),
+        );
+        return () => cut.abort();
       });
-      try {
-        const response = await follow(options, cut.signal);
-        const body = await readTail(response, options.outputBytesMax);
-        signal.throwIfAborted();
-        const status = response.statusCode ?? 0;
-        report({
-          status: statusOf(status),
-          output: `HTTP ${method} ${url}: ${status} ${response.statusMessage ?? ''} Output: ${body}`,
-        });
-      } catch (error) {
-        signal.throwIfAborted();
-        const why = timedOut
-          ? 'context deadline exceeded (Client.Timeout exceeded while awaiting headers)'
-          : (error as Error).message;
-        const verb = `${method.slice(0, 1)}${method.slice(1).toLowerCase()}`;
-        report({ status: 'critical', output: `${verb} ${JSON.stringify(withoutPassword(url))}: ${why}` });
-      } finally {
-        timer.cancel();
-        signal.removeEventListener('abort', onAbort);
-        cut.abort();
-      }
     },
   };
 }
@@ -129,6 +134,14 @@ function send(options: HttpCheckOptions, url: URL, sameHost: boolean, signal: Ab
       return;
     }
     request.once('response', resolve);
+    // Node.js emits these events instead of `response` for status 101 and for the CONNECT method.
+    for (const event of ['upgrade', 'connect']) {
+      request.once(event, (response: IncomingMessage, socket: Duplex) => {
+        socket.destroy();
+        resolve(response.destroy());
+      });
+    }
+    request.once('close', () => reject(new Error('EOF')));
     request.on('error', (error) => {
       const target = hostPort(host, url.port === '' ? (secure ? 443 : 80) : Number(url.port));
       reject(new Error(dialErrorText(error, target), { cause: error }));
@@ -159,20 +172,18 @@ function headersOf(options: HttpCheckOptions, url: URL, sameHost: boolean): Outg
 }
 
 /** The end of the body; a body that breaks off does not change the verdict, as with the peer. */
-async function readTail(response: IncomingMessage, bytesMax: number): Promise<string> {
-  const tail = new TailBuffer(bytesMax);
+async function readTail(response: IncomingMessage, tail: TailBuffer): Promise<void> {
+  if (response.destroyed) return;
   const zipped = response.headers['content-encoding'] === 'gzip';
   const body: Readable = zipped ? response.pipe(createGunzip()) : response;
   // An error of the source does not travel through a pipe.
   if (zipped) response.once('error', (error) => body.destroy(error));
   try {
-    for await (const chunk of body as AsyncIterable<Buffer>) tail.push(chunk);
+    for await (const chunk of body as AsyncIterable<Buffer>) {
+      tail.push(chunk);
+      if (tail.bytesTotal >= bodyBytesMax) return;
+    }
   } catch {
     // What came before is the output.
   }
-  return Buffer.from(tail.bytes()).toString('utf8');
-}
-
-function withoutPassword(text: string): string {
-  return text.replace(/^([a-z]+:\/\/[^/@:]*):[^/@]*@/i, '$1:xxxxx@');
 }

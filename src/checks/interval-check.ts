@@ -4,13 +4,20 @@ import type { Clock, Logger, Metrics, Timer } from '../ports/index.ts';
 import type { Limiter } from './limiter.ts';
 import type { CheckResult, CheckRunner } from './runner.ts';
 import type { Schedule } from './schedule.ts';
+import { superviseRun } from './supervised-run.ts';
 import type { Thresholds } from './thresholds.ts';
+
+/** A run releases its slot after this time, so that checks with very long timeouts cannot starve the others, in ms. */
+export const slotHoldMsMax = 30_000;
+/** The next run waits at most this long for the process of a run that timed out to exit, in ms. */
+export const cleanupWaitMsMax = 60_000;
 
 export interface IntervalCheckParts {
   readonly checkId: string;
   readonly type: string;
   readonly schedule: Schedule;
   readonly runner: CheckRunner;
+  readonly timeoutMs: number;
   readonly thresholds: Thresholds;
   readonly limiter: Limiter;
   readonly clock: Clock;
@@ -40,31 +47,41 @@ export class IntervalCheck {
 
   #schedule(delayMs: number): Timer {
     return this.#options.clock.after(delayMs, () => {
-      this.#running = this.#run();
+      this.#running = this.#runAndReschedule();
     });
   }
 
-  async #run(): Promise<void> {
-    const { limiter, runner, schedule, clock, metrics, type } = this.#options;
-    const { signal } = this.#abort;
+  async #runAndReschedule(): Promise<void> {
+    const { schedule, clock, logger, checkId } = this.#options;
     const dueMs = clock.monotonicMs();
-    await limiter.run(async () => {
-      if (signal.aborted) return;
-      const startMs = clock.monotonicMs();
-      try {
-        await runner.run((result) => this.#report(result), signal);
-      } catch (error) {
-        if (!signal.aborted) this.#report({ status: 'critical', output: (error as Error).message });
-      }
-      metrics.sample(['checks', 'run'], clock.monotonicMs() - startMs, [{ name: 'type', value: type }]);
-    });
-    if (signal.aborted) return;
+    try {
+      await this.#run();
+    } catch (error) {
+      logger.error('Failed to run a check', { check: checkId, error });
+    }
+    if (this.#abort.signal.aborted) return;
     this.#timer = this.#schedule(schedule.next({ passed: this.#passed, tookMs: clock.monotonicMs() - dueMs }));
   }
 
+  async #run(): Promise<void> {
+    const { checkId, limiter, runner, timeoutMs, clock, logger, metrics, type } = this.#options;
+    const { signal } = this.#abort;
+    const onResult = (result: CheckResult): void => this.#report(result);
+    const run = await limiter.run(async () => {
+      if (signal.aborted) return undefined;
+      const startMs = clock.monotonicMs();
+      const started = superviseRun({ checkId, runner, timeoutMs, clock, logger, signal, onResult });
+      await waitAtMost(clock, slotHoldMsMax, started.settled);
+      return { ...started, startMs };
+    });
+    if (run === undefined) return;
+    await run.settled;
+    // A removed check has no next run, and the agent's shutdown has its own limit.
+    await (signal.aborted ? run.finished : waitAtMost(clock, cleanupWaitMsMax, run.finished));
+    metrics.sample(['checks', 'run'], clock.monotonicMs() - run.startMs, [{ name: 'type', value: type }]);
+  }
+
   #report(result: CheckResult): void {
-    // A check that was removed, or replaced under its id, has no say any more.
-    if (this.#abort.signal.aborted) return;
     const { thresholds, logger, checkId, onStatus } = this.#options;
     this.#passed = result.status !== 'critical';
     let { status } = result;
@@ -85,4 +102,14 @@ export class IntervalCheck {
     }
     onStatus(status, result.output);
   }
+}
+
+function waitAtMost(clock: Clock, limitMs: number, done: Promise<void>): Promise<void> {
+  return new Promise((resolve) => {
+    const timer = clock.after(limitMs, resolve);
+    void done.then(() => {
+      timer.cancel();
+      resolve();
+    });
+  });
 }

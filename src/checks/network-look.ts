@@ -38,7 +38,11 @@ export function look(options: LookOptions, start: (end: (result: CheckResult) =>
     const onAbort = (): void => finish(undefined);
     const timer = clock.after(timeoutMs, () => finish(onTimeout()));
     signal.addEventListener('abort', onAbort, { once: true });
-    close = start(finish);
+    try {
+      close = start(finish);
+    } catch (error) {
+      finish({ status: 'critical', output: (error as Error).message });
+    }
     // It may have ended at once.
     if (isOver) close();
   });

@@ -9,6 +9,8 @@ export interface CheckResult {
 }
 
 export interface CheckRunner {
+  /** The time beyond the timeout that the runner may need to report, in ms, if the default is too short. */
+  readonly graceMs?: number;
   /**
    * Looks once. `report` is called once; it may be called before the promise settles, which is when nothing of the run
    * is left and the interval begins. Never rejects but when `signal` aborts.

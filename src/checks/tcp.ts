@@ -1,18 +1,16 @@
 /** TCP checks: connect, with TLS when asked to, and close at once. */
-import { connect, isIP } from 'node:net';
-import { connect as connectTls } from 'node:tls';
 import type { Clock } from '../ports/index.ts';
 import { dialErrorText, splitHostPort } from './dial-error.ts';
 import { look } from './network-look.ts';
 import type { CheckResult, CheckRunner } from './runner.ts';
-import { type CheckTls, secureContextOf } from './tls-options.ts';
+import { connectToTarget, type TargetTls } from './target-socket.ts';
 
 export function tcpRunner(options: {
   readonly target: string;
   readonly timeoutMs: number;
   readonly clock: Clock;
   /** Given: the connection must be one of TLS. */
-  readonly secure?: { readonly tls: CheckTls; readonly skipVerify: boolean; readonly serverName: string | undefined };
+  readonly secure?: TargetTls;
 }): CheckRunner {
   const { target, secure } = options;
   return {
@@ -24,17 +22,7 @@ export function tcpRunner(options: {
       }
       const onTimeout = (): CheckResult => ({ status: 'critical', output: `dial tcp ${target}: i/o timeout` });
       return look({ ...options, onTimeout, report, signal }, (end) => {
-        // An empty host is this machine, as in Go.
-        const to = { host: address.host || 'localhost', port: address.port, autoSelectFamily: true };
-        const socket =
-          secure === undefined
-            ? connect(to)
-            : connectTls({
-                ...to,
-                secureContext: secureContextOf(secure.tls, secure.skipVerify),
-                rejectUnauthorized: !secure.skipVerify,
-                servername: secure.serverName ?? (isIP(to.host) === 0 ? to.host : ''),
-              });
+        const socket = connectToTarget(address, secure);
         const kind = secure === undefined ? 'TCP' : 'TCP+TLS';
         socket.once(secure === undefined ? 'connect' : 'secureConnect', () =>
           end({ status: 'passing', output: `${kind} connect ${target}: Success` }),

@@ -45,14 +45,19 @@ export function udpRunner(options: {
             socket.on('error', () => undefined);
             socket.close();
           };
-          socket.once('error', fail);
+          socket.on('error', fail);
           socket.once('message', () => end(passing));
           // Only a connected socket hears that nobody listens.
           socket.once('connect', () => {
             isSent = true;
             socket.send('');
           });
-          socket.connect(address.port, ip);
+          try {
+            socket.connect(address.port, ip);
+          } catch (invalid) {
+            // Node.js rejects port 0 with an exception.
+            fail(invalid as Error);
+          }
         });
         return () => {
           isOver = true;

@@ -36,9 +36,6 @@ export function startRuntimeMetrics(): RuntimeMetrics {
 
   return {
     collect(metrics) {
-      const { heapUsed, rss } = process.memoryUsage();
-      metrics.gauge(['runtime', 'alloc_bytes'], heapUsed);
-      metrics.gauge(['runtime', 'sys_bytes'], rss);
       metrics.gauge(['runtime', 'num_goroutines'], process.getActiveResourcesInfo().length);
       metrics.gauge(['runtime', 'total_gc_runs'], collections);
       metrics.gauge(['runtime', 'total_gc_pause_ns'], Math.round(pauseNs));
@@ -49,13 +46,17 @@ export function startRuntimeMetrics(): RuntimeMetrics {
       metrics.gauge(['runtime', 'event_loop_late_p99_ms'], lateMs(loopDelay.percentile(99)));
       metrics.gauge(['runtime', 'event_loop_late_max_ms'], lateMs(loopDelay.max));
       loopDelay.reset();
+      // This call comes last because it opens a file in /proc and throws when no file descriptor is left.
+      const { heapUsed, rss } = process.memoryUsage();
+      metrics.gauge(['runtime', 'alloc_bytes'], heapUsed);
+      metrics.gauge(['runtime', 'sys_bytes'], rss);
     },
     prometheusProcess() {
       const { user, system } = process.cpuUsage();
       const lines: [string, 'counter' | 'gauge', string, number | undefined][] = [
         ['process_cpu_seconds_total', 'counter', 'User and system CPU time in seconds.', (user + system) / 1e6],
         ['process_open_fds', 'gauge', 'Number of open file descriptors.', openFileDescriptors()],
-        ['process_resident_memory_bytes', 'gauge', 'Resident memory size in bytes.', process.memoryUsage.rss()],
+        ['process_resident_memory_bytes', 'gauge', 'Resident memory size in bytes.', residentBytes()],
         [
           'process_start_time_seconds',
           'gauge',
@@ -73,6 +74,15 @@ export function startRuntimeMetrics(): RuntimeMetrics {
       loopDelay.disable();
     },
   };
+}
+
+/** Returns undefined when no file descriptor is left to read `/proc`. */
+function residentBytes(): number | undefined {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return undefined;
+  }
 }
 
 /** Undefined where `/proc` is missing. */

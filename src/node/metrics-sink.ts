@@ -3,7 +3,7 @@
  * and beside them Prometheus text and statsd lines where configured. The interval ends by a timer, not by looking at
  * the clock at each observation, so that an observation costs one map look-up.
  */
-import type { Clock, MetricLabels, Metrics, Timer } from '../ports/index.ts';
+import type { Clock, Logger, MetricLabels, Metrics, Timer } from '../ports/index.ts';
 import { PrometheusRegistry } from './prometheus.ts';
 
 /** Length of an interval, ms; fixed, as dashboards compute with it (Rate = Sum / 10). */
@@ -17,6 +17,8 @@ export const metricsSeriesMax = 10_000;
 
 export interface MetricsOptions {
   readonly clock: Clock;
+  /** Receives the errors of `collect`. */
+  readonly logger?: Logger;
   /** First part of each name, `metrics_prefix`; default `consul`. */
   readonly prefix?: string;
   /** Stands after the prefix in gauges; null leaves it away (`disable_hostname`). */
@@ -130,6 +132,7 @@ export function createMetrics(options: MetricsOptions): MetricsSystem {
 
 class MetricsSink implements Metrics {
   readonly #clock: Clock;
+  readonly #logger: Logger | undefined;
   readonly #prefix: string;
   readonly #hostName: string | null;
   readonly #passes: (name: string) => boolean;
@@ -148,6 +151,7 @@ class MetricsSink implements Metrics {
 
   constructor(options: MetricsOptions) {
     this.#clock = options.clock;
+    this.#logger = options.logger;
     this.#prefix = options.prefix ?? 'consul';
     this.#hostName = options.hostName;
     this.#passes = prefixFilter(options.prefixFilter ?? [], options.filterDefault ?? true);
@@ -189,7 +193,7 @@ class MetricsSink implements Metrics {
   }
 
   start(): void {
-    this.#collect?.(this);
+    this.#runCollector();
     this.#arm();
   }
 
@@ -282,13 +286,22 @@ class MetricsSink implements Metrics {
     return { startMs, gauges: new Map(), counters: new Map(), samples: new Map() };
   }
 
+  #runCollector(): void {
+    try {
+      this.#collect?.(this);
+    } catch (error) {
+      this.#logger?.warn('Failed to collect runtime metrics', { error });
+    }
+  }
+
   #arm(): void {
     const intoInterval = this.#clock.wallMs() % metricsIntervalMs;
     this.#timer = this.#clock.after(metricsIntervalMs - intoInterval, () => {
       const next = this.#newInterval();
+      this.#arm();
       // The two clocks may differ by a little: a boundary that wall time has not reached yet is waited for again.
       if (next.startMs !== this.#current.startMs) {
-        this.#collect?.(this);
+        this.#runCollector();
         this.#complete = this.#current;
         this.#current = next;
         if (this.#listeners.size > 0) {
@@ -296,7 +309,6 @@ class MetricsSink implements Metrics {
           for (const listener of this.#listeners) listener(snapshot);
         }
       }
-      this.#arm();
     });
   }
 }

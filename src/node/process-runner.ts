@@ -4,7 +4,7 @@
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { TailBuffer } from '../lib/index.ts';
-import type { Clock, ProcessResult, ProcessRunner } from '../ports/index.ts';
+import type { Clock, ProcessResult, ProcessRunner, Timer } from '../ports/index.ts';
 
 /** Go's texts for why a program cannot start, by system error. */
 const startTexts: Readonly<Record<string, string>> = {
@@ -49,8 +49,15 @@ export class SystemProcessRunner implements ProcessRunner {
         return;
       }
       let timedOut = false;
+      let outputTimer: Timer | undefined;
+      const stopWaitingForOutput = (): void => {
+        if (child.exitCode === null && child.signalCode === null) return;
+        outputTimer ??= this.#clock.after(outputWaitMs, () => ended(child.exitCode, child.signalCode));
+      };
       const killGroup = (): void => {
         if (child.pid === undefined) return;
+        // The program may have exited earlier and left its output open in a process of another group.
+        stopWaitingForOutput();
         try {
           process.kill(-child.pid, 'SIGKILL');
         } catch {
@@ -66,6 +73,7 @@ export class SystemProcessRunner implements ProcessRunner {
       options.signal?.addEventListener('abort', onAbort, { once: true });
       const settle = (result: ProcessResult): void => {
         timer.cancel();
+        outputTimer?.cancel();
         options.signal?.removeEventListener('abort', onAbort);
         child.stdout?.destroy();
         child.stderr?.destroy();
@@ -89,8 +97,8 @@ export class SystemProcessRunner implements ProcessRunner {
       };
       // `close` comes when the output has ended too: a background child keeps the check running, as in Go.
       child.once('close', ended);
-      child.once('exit', (exitCode, signal) => {
-        if (timedOut || options.signal?.aborted) this.#clock.after(outputWaitMs, () => ended(exitCode, signal));
+      child.once('exit', () => {
+        if (timedOut || options.signal?.aborted) stopWaitingForOutput();
       });
     });
   }

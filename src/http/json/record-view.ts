@@ -3,6 +3,7 @@
  * stand.
  */
 import { formatGoDuration } from '../../codec/index.ts';
+import { redactUrl, redactUrlPasswords } from '../../lib/index.ts';
 import { byteStringToUtf8 } from '../../lib/index.ts';
 import {
   type CheckServiceNode,
@@ -194,7 +195,7 @@ function definitionView(definition: HealthCheckDefinition): unknown {
     OutputMaxSize: nonEmpty(definition.OutputMaxSize),
     Timeout: duration(definition.Timeout),
     DeregisterCriticalServiceAfter: duration(definition.DeregisterCriticalServiceAfter),
-    HTTP: nonEmpty(definition.HTTP),
+    HTTP: nonEmpty(redactUrl(definition.HTTP ?? '')),
     TLSSkipVerify: nonEmpty(definition.TLSSkipVerify),
     Header: nonEmptyMap(definition.Header),
     Method: nonEmpty(definition.Method),
@@ -207,7 +208,7 @@ function definitionView(definition: HealthCheckDefinition): unknown {
     H2PING: nonEmpty(definition.H2PING),
     H2PingUseTLS: nonEmpty(definition.H2PingUseTLS),
     OSService: nonEmpty(definition.OSService),
-    ScriptArgs: nonEmptyMap(definition.ScriptArgs),
+    ScriptArgs: nonEmptyMap(definition.ScriptArgs?.map((arg) => redactUrlPasswords(arg))),
     DockerContainerID: nonEmpty(definition.DockerContainerID),
     Shell: nonEmpty(definition.Shell),
     GRPC: nonEmpty(definition.GRPC),

@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { type Checks, type ChecksDeps, createChecks, runsMaxPerType } from '../../../src/checks/index.ts';
+import { cleanupWaitMsMax, slotHoldMsMax } from '../../../src/checks/interval-check.ts';
 import type { ProcessResult, ProcessRunner } from '../../../src/ports/index.ts';
 import { sleep } from '../../../src/ports/index.ts';
 import { FakeEngine } from '../../../src/sim/fake-engine.ts';
@@ -25,7 +26,8 @@ class PlannedPrograms implements ProcessRunner {
     if (timedOut) {
       await sleep(this.#clock, options.timeoutMs, options.signal);
       options.onTimeout?.(output);
-      await sleep(this.#clock, durationMs - options.timeoutMs, options.signal);
+      // The process was killed at the timeout, so an abort does not make it exit sooner.
+      await sleep(this.#clock, durationMs - options.timeoutMs);
     } else if (durationMs > 0) await sleep(this.#clock, durationMs, options.signal);
     return { exitCode: 0, signal: null, outputBytesTotal: output.length, ...result, output, timedOut };
   }
@@ -232,6 +234,50 @@ describe('the schedule', () => {
     });
     await clock.advance(0);
     expect([stopped, clock.pendingTimers]).toEqual([true, 0]);
+  });
+
+  test('a runner that never settles is critical at its timeout, is aborted and releases its slot', async () => {
+    const signals: AbortSignal[] = [];
+    const run: ProcessRunner['run'] = (argv, options) => {
+      if (argv[0] !== 'hangs') return programs.run(argv, options);
+      signals.push(options.signal!);
+      return new Promise<never>(() => undefined);
+    };
+    checks = create({ processRunner: { run }, options: { runsMax: 1 } });
+    checks.add('hangs', { scriptArgs: ['hangs'], intervalMs: 1000, timeoutMs: 2000 }, critical);
+    await clock.advance(1000);
+    checks.add('next', { scriptArgs: ['x'], intervalMs: 1000 }, critical);
+    await clock.advance(2500);
+    expect(statuses.slice(0, 2)).toEqual(['hangs critical: Timed out (2s) running check', 'next passing: ']);
+    expect(signals.map(({ aborted }) => aborted)).toEqual([true]);
+    await clock.advance(cleanupWaitMsMax + 1000);
+    expect(signals).toHaveLength(2);
+  });
+
+  test('a check with a very long timeout does not keep its slot', async () => {
+    programs.plan = (run) => ({ durationMs: run === 1 ? 1e9 : 0 });
+    checks = create({ options: { runsMax: 1 } });
+    checks.add('slow', { scriptArgs: ['x'], intervalMs: 1000, timeoutMs: 2e9 }, critical);
+    await clock.advance(1000);
+    checks.add('next', { scriptArgs: ['x'], intervalMs: 1000 }, critical);
+    await clock.advance(slotHoldMsMax);
+    expect(statuses[0]).toBe('next passing: ');
+  });
+
+  test('exceptions of a runner and of the status callback are logged, and the check runs again', async () => {
+    const run = (): never => {
+      throw new Error('runner');
+    };
+    const onStatus = (_id: string, status: string, output: string): never => {
+      statuses.push(`${status}: ${output}`);
+      throw new Error('callback');
+    };
+    checks = create({ processRunner: { run }, onStatus });
+    checks.add('s', { scriptArgs: ['x'], intervalMs: 1000 }, critical);
+    await clock.advance(2000);
+    expect(statuses).toEqual(['critical: runner', 'critical: runner']);
+    const errors = lines.filter(({ level }) => level === 'error').map(({ message }) => message);
+    expect(errors.slice(0, 2)).toEqual(['Failed to run a check', 'Failed to record the result of a check']);
   });
 
   test('stop does not wait for a run that does not end', async () => {
