@@ -81,7 +81,8 @@ export class Authorizers {
       for (const { ID: id } of role.Policies ?? []) addPolicy(id);
     }
     const key = JSON.stringify([
-      [...policies.values()].map(({ ID, ModifyIndex }) => [ID, ModifyIndex]),
+      // After a restore, the same ID and index can belong to different rules.
+      [...policies.values()].map(({ ID, ModifyIndex, Hash }) => [ID, ModifyIndex, Hash]),
       [...services.keys()],
       [...nodes.keys()],
       [...templated.keys()],

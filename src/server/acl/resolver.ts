@@ -6,7 +6,7 @@
 import { type ACLToken, anonymousTokenSecret, CallError } from '../../model/index.ts';
 import type { Clock } from '../../ports/index.ts';
 import type { StateStore } from '../../state/index.ts';
-import { Authorizer, type DefaultPolicy } from './authorizer.ts';
+import type { Authorizer, DefaultPolicy } from './authorizer.ts';
 import { Authorizers, type Grants } from './grants.ts';
 
 /** Secrets that once stood for whole policies and must not be tokens. */
@@ -99,8 +99,9 @@ export class AclResolver {
     this.#authorizers = new Authorizers(options.datacenter, options.settings.defaultPolicy);
     this.#store = options.store;
     this.clock = options.clock;
-    const { acl } = options.store;
-    this.#grants = { policy: (id) => acl.policyRecord(id), role: (id) => acl.roleRecord(id) };
+    // A restore replaces `store.acl`, so each lookup reads it again.
+    const { store } = options;
+    this.#grants = { policy: (id) => store.acl.policyRecord(id), role: (id) => store.acl.roleRecord(id) };
   }
 
   get enabled(): boolean {
@@ -143,8 +144,8 @@ export class AclResolver {
   async #learn(secret: string, elsewhere: TokensElsewhere): Promise<void> {
     let learned: Authorizer | CallError;
     try {
-      // ACLs are off there: nobody can say anything against it.
-      learned = (await elsewhere.resolveToken(secret)) ?? new Authorizer([], 'allow');
+      // This server has ACLs enabled, so a missing authorizer must not allow anything.
+      learned = (await elsewhere.resolveToken(secret)) ?? permissionDenied();
     } catch (error) {
       if (!(error instanceof CallError)) throw error;
       learned = error;
