@@ -183,10 +183,10 @@ const update = command({
         body: JSON.stringify({
           Name: name,
           Type: found.Type,
-          Description: values.description || (before.Description ?? ''),
-          DisplayName: values['display-name'] || before.DisplayName,
+          Description: values.description ?? before.Description ?? '',
+          DisplayName: values['display-name'] ?? before.DisplayName,
           MaxTokenTTL: ttl(values['max-token-ttl']) ?? before.MaxTokenTTL,
-          TokenLocality: values['token-locality'] || before.TokenLocality,
+          TokenLocality: values['token-locality'] ?? before.TokenLocality,
           Config: { ...((await configOf(io, values.config)) ?? before.Config), ...given },
         }),
       }),

@@ -128,10 +128,10 @@ const update = command({
         body: JSON.stringify({
           ID,
           AuthMethod: found.AuthMethod,
-          Description: values.description || (before.Description ?? ''),
+          Description: values.description ?? before.Description ?? '',
           BindType: values['bind-type'] || (before.BindType ?? 'service'),
           BindName: values['bind-name'] || (before.BindName ?? ''),
-          Selector: values.selector || (before.Selector ?? ''),
+          Selector: values.selector ?? before.Selector ?? '',
         }),
       }),
     );

@@ -152,8 +152,8 @@ const update = command({
     if (id === '' && name === '') throw new CliError('Must specify either the -id or -name parameters');
     const agent = client();
     const ID = await idOf(agent, aclKinds.policy, id, name);
-    const Rules = await loadText('Error loading rules', values.rules ?? '', io);
-    if (values.rules) for (const line of idleRules(Rules)) warn(line);
+    const Rules = values.rules === undefined ? undefined : await loadText('Error loading rules', values.rules, io);
+    if (Rules !== undefined) for (const line of idleRules(Rules)) warn(line);
     const before = noMerge
       ? undefined
       : await attempt(`Error reading policy "${ID}"`, agent.json<Policy>('GET', `/v1/acl/policy/${ID}`));
@@ -163,8 +163,8 @@ const update = command({
         body: JSON.stringify({
           ID,
           Name: name || before?.Name,
-          Description: values.description || (before?.Description ?? ''),
-          Rules: Rules || (before?.Rules ?? ''),
+          Description: values.description ?? before?.Description ?? '',
+          Rules: Rules ?? before?.Rules ?? '',
           Datacenters: values['valid-datacenter'] ?? before?.Datacenters,
         }),
       }),

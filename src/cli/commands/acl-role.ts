@@ -149,7 +149,7 @@ const update = command({
         body: JSON.stringify({
           ID,
           Name: values.name || (noMerge ? '' : before.Name),
-          Description: values.description || (noMerge ? '' : before.Description),
+          Description: values.description ?? (noMerge ? '' : before.Description),
           ...grants,
         }),
       }),

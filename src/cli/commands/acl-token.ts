@@ -252,7 +252,7 @@ const update = command({
           ModifyIndex: undefined,
           Hash: undefined,
           ...(values['upgrade-legacy'] && { Rules: '' }),
-          ...(values.description && { Description: values.description }),
+          ...(values.description !== undefined && { Description: values.description }),
           ...(await grantsOf(agent, values, before, {
             policies: values['merge-policies'] ?? false,
             services: values['merge-service-identities'] ?? false,

@@ -140,8 +140,10 @@ function identityOf(settings: JwtSettings, claims: Claims): Identity {
     throw new CallError(`error converting claim '${source}' to string from unknown type ${goType(value)}`);
   });
   const lists = taken<readonly string[]>(settings.listClaims, (source, value) =>
-    (Array.isArray(value) ? (value as unknown[]) : [value]).map((item) => {
+    (Array.isArray(value) ? (value as unknown[]) : [value]).flatMap((item) => {
       const text = scalarText(item);
+      // An empty string is no list element; otherwise it would satisfy the selector `is not empty`.
+      if (text === '') return [];
       if (text !== undefined) return text;
       throw new CallError(
         `value ${goValue(item)} in ${JSON.stringify(source)} list claim could not be parsed as string`,
