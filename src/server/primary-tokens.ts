@@ -2,6 +2,7 @@
  * Rights of tokens that only the primary datacenter knows, as its servers tell them: remembered for a while, and what
  * holds when it cannot be reached is the operator's choice (`acl.down_policy`).
  */
+import { CallError } from '../model/index.ts';
 import type { Clock, Logger } from '../ports/index.ts';
 import { createRemoteResolver, type RemoteAclSettings, type RemoteResolver } from './acl/index.ts';
 import type { Primary } from './primary.ts';
@@ -9,6 +10,19 @@ import type { ServersCaller } from './cluster.ts';
 
 /** How long a caller may be held up by a primary that says nothing, ms. */
 const answerMsMax = 5_000;
+
+/** The RPC methods that agents use to resolve a token. */
+const resolutionMethods: ReadonlySet<string> = new Set(['ACL.TokenRead', 'ACL.PolicyResolve', 'ACL.RoleResolve']);
+
+/**
+ * A resolver stops enforcing ACLs when it receives "ACL support disabled". A datacenter with ACLs enabled therefore
+ * replaces that error of the primary with another one, so that its servers and clients apply `acl.down_policy`.
+ */
+export function resolutionFailure(method: string, error: unknown, primary: string): unknown {
+  const isDisabled = error instanceof Error && error.message.includes('ACL support disabled');
+  if (!isDisabled || !resolutionMethods.has(method)) return error;
+  return new CallError(`cannot resolve the token: acl.enabled is false in the primary datacenter ${primary}`);
+}
 
 export interface PrimaryTokens extends RemoteResolver {
   readonly isAsked: () => boolean;
@@ -33,7 +47,11 @@ export function tokensOfPrimary(
     const abort = new AbortController();
     const timer = clock.after(answerMsMax, () => abort.abort(new Error('the primary datacenter does not answer')));
     try {
-      return await primary.call(method, request, abort.signal);
+      const response = await primary.call(method, request, abort.signal);
+      // Older servers omit the field, and a local token of the primary must still be rejected here.
+      return method === 'ACL.TokenRead' ? { ...response, SourceDatacenter: primary.datacenter } : response;
+    } catch (error) {
+      throw resolutionFailure(method, error, primary.datacenter);
     } finally {
       timer.cancel();
     }

@@ -15,7 +15,7 @@ export interface Primary {
    * primary.
    */
   readonly allowsLocalTokens: boolean;
-  /** Whether tokens can be looked up here: the same, once the first copies have come. */
+  /** Whether tokens are read from the local store. Reading replicated tokens does not need the replication token. */
   readonly keepsTokens: boolean;
   /** What replication asks with (`acl.tokens.replication`); it can be exchanged at any time. */
   readonly replicationToken: string;
@@ -62,15 +62,14 @@ export function createPrimary(
   ) => Promise<T>,
 ): Primary {
   const isHere = primaryDatacenter === datacenter;
-  const allowsLocalTokens = (): boolean => isHere || (replicatesTokens && replicationToken() !== '');
   return {
     datacenter: primaryDatacenter,
     isHere,
     get allowsLocalTokens() {
-      return allowsLocalTokens();
+      return isHere || (replicatesTokens && replicationToken() !== '');
     },
     get keepsTokens() {
-      return isHere || (allowsLocalTokens() && hasTokens());
+      return isHere || (replicatesTokens && hasTokens());
     },
     get replicationToken() {
       return replicationToken();

@@ -82,7 +82,9 @@ export function tokenHandlers(endpoint: AclEndpoint): Handlers<TokenCall> {
             request.TokenIDType === 'accessor'
               ? store.acl.tokenByAccessor(request.TokenID, watch)
               : store.acl.tokenBySecret(request.TokenID, watch);
-          return { ...queryMeta(endpoint, index), Token: visible(result), Redacted: false };
+          // Resolvers accept a local token only if `SourceDatacenter` is their own datacenter.
+          const SourceDatacenter = endpoint.datacenter;
+          return { ...queryMeta(endpoint, index), Token: visible(result), Redacted: false, SourceDatacenter };
         },
         signal,
       );

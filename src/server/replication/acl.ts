@@ -20,8 +20,9 @@ import { type Command, copying } from './copy.ts';
 import { batches } from './difference.ts';
 import type { Contact } from './contact.ts';
 import type { Followed, Followers } from './followers.ts';
+import { planTokenWrite } from './token-conflicts.ts';
 
-const { fullList, index, str, struct } = shapes;
+const { fullList, index, localTime, str, struct } = shapes;
 
 /** Records that one question asks for: as many are read, written and applied in one turn each, in some 5 ms. */
 const recordsPerQuestion = 128;
@@ -48,7 +49,10 @@ interface Marked {
  * What is read of the list of tokens, which may be 100,000: enough to see which are not as they are here. It is kept
  * while they are copied, which takes minutes, and each collection of garbage walks over it.
  */
-const tokenMarks = struct({ Index: index, Tokens: fullList(struct({ AccessorID: str, Hash: aclHash })) });
+const tokenMarks = struct({
+  Index: index,
+  Tokens: fullList(struct({ AccessorID: str, Hash: aclHash, CreateTime: localTime })),
+});
 type TokenMark = ShapeOf<typeof tokenMarks>['Tokens'][number];
 
 interface Named {
@@ -216,13 +220,17 @@ function tokens(parts: AclParts, reports: Reports): Followed {
       },
       here: () => globalOnes(store.acl.tokens().result),
       idOf: ({ AccessorID }) => AccessorID.toLowerCase(),
-      isSame,
+      // The hash omits the secret and the expiration time. They change only when a token is created again.
+      isSame: (here, there) => isSame(here, there) && isSameTime(here.CreateTime, there.CreateTime),
       async *commands({ changed, gone }, question, signal) {
-        yield* deletions(
-          gone,
-          ({ AccessorID }) => AccessorID,
-          (TokenIDs) => log.propose({ type: 'ACLTokenDelete', request: { TokenIDs } }),
-        );
+        const remove = (some: readonly ACLToken[]): Generator<Command> =>
+          deletions(
+            some,
+            ({ AccessorID }) => AccessorID,
+            (TokenIDs) => log.propose({ type: 'ACLTokenDelete', request: { TokenIDs } }),
+          );
+        yield* remove(gone);
+        let conflict: ACLToken | undefined;
         const write = (Tokens: readonly ACLToken[]): Promise<unknown> => {
           const request = { Tokens, CAS: false, AllowMissingLinks: true, FromReplication: true };
           return log.propose({ type: 'ACLTokenSet', request });
@@ -238,7 +246,16 @@ function tokens(parts: AclParts, reports: Reports): Followed {
                 'it needs acl = "write" there',
             );
           }
-          yield* writes(Tokens, grantsBytes, write);
+          const { obsolete, writable, localConflicts } = planTokenWrite(store, Tokens);
+          yield* remove(obsolete);
+          yield* writes(writable, grantsBytes, write);
+          conflict ??= localConflicts[0];
+        }
+        if (conflict !== undefined) {
+          throw new CallError(
+            `the local token ${conflict.AccessorID} has the accessor ID or secret of a global token, ` +
+              'which cannot be replicated until one of the two is deleted',
+          );
         }
       },
     },
@@ -258,6 +275,10 @@ function believable<T>(what: string, records: readonly T[]): readonly T[] {
 
 function isSame(here: Marked, there: Marked): boolean {
   return (here.Hash ?? '') === (there.Hash ?? '');
+}
+
+function isSameTime(a: string, b: string): boolean {
+  return a === b || Date.parse(a) === Date.parse(b);
 }
 
 function grantsBytes(record: ACLGrants & { readonly Description: string }): number {

@@ -200,6 +200,44 @@ test('config entries that need each other come in an order that fits', async () 
   expect(shared(branch)).toEqual(shared(main));
 });
 
+describe('tokens that are created again while the link is down', () => {
+  async function recreate(old: readonly ACLToken[], wanted: readonly Partial<ACLToken>[]): Promise<void> {
+    await all.clock.advance(5 * second);
+    all.away.add('main');
+    for (const { AccessorID } of old) await main.call('ACL.TokenDelete', { ...asMaster, TokenID: AccessorID });
+    for (const token of wanted) await setToken(token);
+    all.away.delete('main');
+    await all.clock.advance(200 * second);
+  }
+
+  test.each<[string, (a: ACLToken, b: ACLToken) => readonly Partial<ACLToken>[]]>([
+    ['with a new secret', ({ AccessorID }) => [{ AccessorID }]],
+    ['with a new secret and description', ({ AccessorID }) => [{ AccessorID, Description: 'new' }]],
+    ['with an expiration time', ({ AccessorID, SecretID }) => [{ AccessorID, SecretID, ExpirationTTL: 3600e9 }]],
+    ['with the secret under another accessor ID', ({ AccessorID, SecretID }) => [{ SecretID }, { AccessorID }]],
+    [
+      'with swapped secrets',
+      (a, b) => [
+        { AccessorID: a.AccessorID, SecretID: b.SecretID },
+        { AccessorID: b.AccessorID, SecretID: a.SecretID },
+      ],
+    ],
+  ])('are replicated %s', async (_, wanted) => {
+    const [a, b] = [await setToken({}), await setToken({})];
+    await recreate([a, b], wanted(a, b));
+    expect(shared(branch)).toEqual(shared(main));
+  });
+
+  test('do not block other tokens when they conflict with a local token', async () => {
+    const local = await setToken({ Local: true }, branch);
+    const SecretID = 'c0000000-0000-4000-8000-000000000001';
+    await recreate([], [{ AccessorID: local.AccessorID }, { SecretID }]);
+    expect(branch.store.acl.tokenRecord(SecretID)).toBeDefined();
+    expect(branch.store.acl.tokenRecord(local.SecretID)?.Local).toBe(true);
+    expect(lines.join('\n')).toContain(`the local token ${local.AccessorID} has the accessor ID or secret`);
+  });
+});
+
 describe('nothing is deleted', () => {
   test('because the token may not see it any more', async () => {
     const change = async (Name: string): Promise<void> => {
