@@ -49,7 +49,9 @@ export function tokensOfPrimary(
     try {
       const response = await primary.call(method, request, abort.signal);
       // Older servers omit the field, and a local token of the primary must still be rejected here.
-      return method === 'ACL.TokenRead' ? { ...response, SourceDatacenter: primary.datacenter } : response;
+      return method === 'ACL.TokenRead'
+        ? Object.assign({}, response, { SourceDatacenter: primary.datacenter })
+        : response;
     } catch (error) {
       throw resolutionFailure(method, error, primary.datacenter);
     } finally {

@@ -74,7 +74,7 @@ import { operatorHandlers } from './operator.ts';
 import { preparedQueryHandlers } from './prepared-query.ts';
 import { createPrimary, forPrimary } from './primary.ts';
 import { failureOfPrimary } from './primary-away.ts';
-import { tokensOfPrimary } from './primary-tokens.ts';
+import { resolutionFailure, tokensOfPrimary } from './primary-tokens.ts';
 import type { OtherDatacenters } from './query-failover.ts';
 import { noClusterLeader } from './raft-log.ts';
 import { Replication } from './replication/index.ts';
@@ -492,7 +492,10 @@ export function createServer(options: ServerOptions): Server {
     }
     const elsewhere = forwarding.elsewhere(method, request, () => handler(request, signal), signal);
     if (request === given) return elsewhere;
-    return elsewhere.catch((error: unknown) => Promise.reject(failureOfPrimary(error, primary.datacenter)));
+    return elsewhere.catch((error: unknown) => {
+      const failure = failureOfPrimary(error, primary.datacenter);
+      throw resolver.enabled ? resolutionFailure(method, failure, primary.datacenter) : failure;
+    });
   };
   const stop = (reason: CallError): void => {
     if (stopped !== undefined) return;

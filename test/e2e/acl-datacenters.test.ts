@@ -70,6 +70,7 @@ describe('a secondary datacenter without token replication', () => {
     for (const secret of [undefined, randomUUID(), SecretID]) {
       expect((await secondary.put('/v1/kv/other', '1', secret)).status).toBe(403);
       expect((await secondary.get(self, secret)).status).toBe(403);
+      expect((await client.get(self, secret)).status).toBe(403);
     }
     expect((await secondary.put('/v1/kv/own', '2', SecretID)).status).toBe(200);
   });
