@@ -101,14 +101,16 @@ class Parser {
   #binary(level: number): Evaluate {
     const symbols = operators[level];
     if (symbols === undefined) return this.#unary();
-    let left = this.#binary(level + 1);
+    const first = this.#binary(level + 1);
+    const rest: { readonly symbol: (typeof symbols)[number]; readonly right: Evaluate }[] = [];
     for (;;) {
       const symbol = symbols.find((candidate) => this.#takeToken(candidate));
-      if (symbol === undefined) return left;
-      const before = left;
-      const right = this.#binary(level + 1);
-      left = (scope) => combine(symbol, before(scope), () => right(scope));
+      if (symbol === undefined) break;
+      rest.push({ symbol, right: this.#binary(level + 1) });
     }
+    if (rest.length === 0) return first;
+    // A loop evaluates the operands, because one nested call for each could exhaust the stack.
+    return (scope) => rest.reduce((left, { symbol, right }) => combine(symbol, left, () => right(scope)), first(scope));
   }
 
   #unary(): Evaluate {

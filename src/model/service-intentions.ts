@@ -117,8 +117,8 @@ export function serviceIntentionsView(intentions: readonly Intention[]): Readonl
       ...(shared ? {} : metaView('LegacyMeta', one.Meta)),
     })),
     ...(shared ? metaView('Meta', first?.Meta) : {}),
-    CreateIndex: Math.min(...intentions.map(({ CreateIndex }) => CreateIndex)),
-    ModifyIndex: Math.max(...intentions.map(({ ModifyIndex }) => ModifyIndex)),
+    CreateIndex: intentions.reduce((lowest, { CreateIndex }) => Math.min(lowest, CreateIndex), Infinity),
+    ModifyIndex: intentions.reduce((highest, { ModifyIndex }) => Math.max(highest, ModifyIndex), 0),
   };
 }
 

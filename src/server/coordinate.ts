@@ -4,7 +4,7 @@
  */
 import { CallError, coordinateDistance, type NodeCoordinate, unmeasuredCoordinate } from '../model/index.ts';
 import type { Clock, Logger, Timer } from '../ports/index.ts';
-import { isOfOurSpace, isPoint, type StateStore } from '../state/index.ts';
+import { isOfOurSpace, isPoint, joinKey, type StateStore } from '../state/index.ts';
 import type { CommandLog } from './command-log.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from './endpoint.ts';
 import type { DistancesFrom } from './near.ts';
@@ -40,7 +40,7 @@ export class CoordinateUpdates {
   add(report: NodeCoordinate): void {
     // One more than is ever written shows that something was dropped.
     if (this.#collected.size <= coordinateBatchSize * coordinateBatchesMax) {
-      this.#collected.set(`${report.Node}\0${report.Segment}`.toLowerCase(), report);
+      this.#collected.set(joinKey(report.Node, report.Segment).toLowerCase(), report);
     }
     this.#timer ??= this.#clock.after(this.#periodMs, () => void this.#write());
   }

@@ -96,7 +96,10 @@ export function intentionHandlers(
         (watch) => {
           const answers = Match.Entries.map((entry) => store.intentions.match(Match.Type, entry, watch));
           return {
-            ...queryMeta(endpoint, Math.max(1, ...answers.map(({ index }) => index))),
+            ...queryMeta(
+              endpoint,
+              answers.reduce((highest, { index }) => Math.max(highest, index), 1),
+            ),
             Matches: answers.map(({ result }) => (result.length === 0 ? null : result)),
           };
         },

@@ -10,6 +10,7 @@ import {
   type CommandName,
   type CommandOf,
   type CommandResult,
+  prepareCommand,
   SnapshotRestore,
   type StateStore,
   writeSnapshot,
@@ -86,15 +87,17 @@ export class MemoryLog implements Consensus {
   // oxlint-disable-next-line require-await -- a failure must become a rejection, and nothing here waits
   async propose<T extends CommandName>(command: CommandOf<T>): Promise<CommandResult<T>> {
     const startMs = this.#clock.monotonicMs();
+    // The decoded command is applied, so that the state holds exactly what a log or a snapshot would hold.
+    const { decoded } = prepareCommand(command as Command);
     this.#metrics.count(applyCounter);
     if (this.#onKeepsake !== undefined && !derived.has(command.type)) {
       this.#onKeepsake();
       this.#onKeepsake = undefined;
     }
     try {
-      return this.#store.apply(Math.max(firstIndex, this.#store.lastIndex + 1), command);
+      return this.#store.apply(Math.max(firstIndex, this.#store.lastIndex + 1), decoded as CommandOf<T>);
     } finally {
-      sampleCommand(this.#metrics, command as Command, this.#clock.monotonicMs() - startMs);
+      sampleCommand(this.#metrics, decoded, this.#clock.monotonicMs() - startMs);
     }
   }
 

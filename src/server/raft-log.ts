@@ -12,7 +12,14 @@ import {
   type SnapshotMeta,
   type SnapshotStore,
 } from '../raft/index.ts';
-import { chunksOf, type CommandName, type CommandOf, type CommandResult, encodeCommand } from '../state/index.ts';
+import {
+  chunksOf,
+  type Command,
+  type CommandName,
+  type CommandOf,
+  type CommandResult,
+  prepareCommand,
+} from '../state/index.ts';
 import { type Consensus, neverHeardNs, type SavedState } from './command-log.ts';
 
 const applyCounter: readonly string[] = ['raft', 'apply'];
@@ -93,8 +100,8 @@ export class RaftLog implements Consensus {
   async propose<T extends CommandName>(command: CommandOf<T>): Promise<CommandResult<T>> {
     if (!this.#node.isLeader) throw new CallError(noClusterLeader);
     const startMs = this.#clock.monotonicMs();
+    const { bytes } = prepareCommand(command as Command);
     this.#metrics.count(applyCounter);
-    const bytes = encodeCommand(command as Parameters<typeof encodeCommand>[0]);
     this.#operation = BigInt.asUintN(64, this.#operation + 1n);
     // All at once: they get into the log side by side in one term, so that no server forgets the first ones of them.
     const proposed = chunksOf(bytes, this.#operation).map(({ data, extensions }) =>

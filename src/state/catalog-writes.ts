@@ -20,7 +20,8 @@ export function writeNode({ catalog, rows }: CatalogTables, tx: Transaction, nod
   const before = existing?.node;
   const entry = catalog.putNode(node);
   tx.onRollback(() => {
-    if (before === undefined) catalog.dropNode(entry);
+    // The rollback of a later deletion creates a new entry, so every rollback step looks its entry up by name.
+    if (before === undefined) catalog.dropNode(catalog.node(node.Node)!);
     else catalog.putNode(before);
   });
   rows.move(tx, 'nodes');

@@ -13,6 +13,7 @@ import { invariant } from '../lib/index.ts';
 import { atOnce } from '../ports/index.ts';
 import { connectProxyKind } from '../model/index.ts';
 import type { CheckServiceNode, HealthCheck, Node, NodeInfo, NodeService, ServiceNode } from '../model/index.ts';
+import { joinKey } from './join-key.ts';
 import { type Listed, Listing, longMin, noRows } from './listing.ts';
 import { OrderedMap } from './ordered-map.ts';
 
@@ -49,7 +50,7 @@ class Rows<T> {
 const itself = <T>(row: T): T => row;
 
 const idOfCheck = ({ CheckID }: HealthCheck): string => CheckID.toLowerCase();
-const placeOfCheck = (check: HealthCheck): string => joinedKey(check.Node.toLowerCase(), idOfCheck(check));
+const placeOfCheck = (check: HealthCheck): string => joinKey(check.Node.toLowerCase(), idOfCheck(check));
 
 const nameOfNode = ({ Node: name }: { readonly Node: string }): string => name.toLowerCase();
 const nodeRows: Listed<NodeEntry, Node> = { rowOf: (entry) => entry.node, keyOf: nameOfNode };
@@ -64,11 +65,11 @@ const serviceRows: Listed<Instance, NodeService> = {
 };
 const healthRows: Listed<Instance, CheckServiceNode> = {
   rowOf: (instance) => instance.health,
-  keyOf: ({ Node: { Node: name }, Service: { ID } }) => joinedKey(name.toLowerCase(), ID.toLowerCase()),
+  keyOf: ({ Node: { Node: name }, Service: { ID } }) => joinKey(name.toLowerCase(), ID.toLowerCase()),
 };
 const catalogRows: Listed<Instance, ServiceNode> = {
   rowOf: (instance) => instance.catalog,
-  keyOf: ({ Node: name, ServiceID }) => joinedKey(name.toLowerCase(), ServiceID.toLowerCase()),
+  keyOf: ({ Node: name, ServiceID }) => joinKey(name.toLowerCase(), ServiceID.toLowerCase()),
 };
 /** Instances of a service, by its lower-cased name. */
 export type ServiceInstances = readonly [key: string, instances: readonly CheckServiceNode[]];
@@ -170,7 +171,7 @@ export class Instance {
 
   constructor(on: NodeEntry, service: NodeService, checks: Rows<HealthCheck>) {
     this.on = on;
-    this.key = joinedKey(on.key, service.ID.toLowerCase());
+    this.key = joinKey(on.key, service.ID.toLowerCase());
     this.service = service;
     this.checks = checks;
   }
@@ -300,11 +301,6 @@ export class ServiceGroup {
 const noTags: readonly string[] = Object.freeze([]);
 const noMeta: Readonly<Record<string, string>> = Object.freeze({});
 const defaultWeights = Object.freeze({ Passing: 1, Warning: 1 });
-
-/** NUL sorts before every character of a name. */
-function joinedKey(node: string, id: string): string {
-  return `${node}\0${id}`;
-}
 
 /** Stands for all states of checks. */
 const anyState = 'any';
@@ -602,7 +598,7 @@ export class Catalog {
     const before = entry.checks.map.get(id);
     if (before !== undefined) this.#unlinkCheck(entry, before);
     entry.checks.set(id, check);
-    const key = joinedKey(entry.key, id);
+    const key = joinKey(entry.key, id);
     for (const state of [check.Status, anyState]) this.#checksInState.add(state, key, check);
     if (check.ServiceName !== '') this.#checksOfService.add(check.ServiceName.toLowerCase(), key, check);
     if (check.ServiceID === '') {
@@ -631,7 +627,7 @@ export class Catalog {
 
   #unlinkCheck(entry: NodeEntry, check: HealthCheck): void {
     const id = check.CheckID.toLowerCase();
-    const key = joinedKey(entry.key, id);
+    const key = joinKey(entry.key, id);
     for (const state of [check.Status, anyState]) this.#checksInState.remove(state, key);
     if (check.ServiceName !== '') this.#checksOfService.remove(check.ServiceName.toLowerCase(), key);
     if (check.ServiceID === '') entry.nodeChecks.delete(id);

@@ -122,7 +122,7 @@ export class ChunkAssembler {
     this.#waiting = new Map(
       [...waiting].map(([operation, chunks]) => [operation, chunks.map((one) => one ?? undefined)]),
     );
-    this.#term = Math.max(0, ...[...waiting.values()].flat().map((chunk) => chunk?.Term ?? 0));
+    this.#term = [...waiting.values()].flat().reduce((term, chunk) => Math.max(term, chunk?.Term ?? 0), 0);
   }
 
   /**

@@ -3,7 +3,19 @@
  * that who does not know the command may pass it over; without it a server that cannot read a command must stop,
  * because from there on its state would not be the others'.
  */
-import { decodeShape, encodeShape, MsgpackError, opt, record, type Shape, shapes, text } from '../codec/index.ts';
+import {
+  decodeShape,
+  encodeShape,
+  MsgpackError,
+  MsgpackRangeError,
+  opt,
+  type ReadOptions,
+  record,
+  type Shape,
+  shapes,
+  text,
+} from '../codec/index.ts';
+import { CallError } from '../model/index.ts';
 import {
   aclAuthMethod,
   aclBindingRule,
@@ -26,6 +38,7 @@ import {
   txnRequest,
 } from '../model/wire/index.ts';
 import type { AclCommands } from './acl.ts';
+import { CommandFaultError } from './command-failure.ts';
 import { type Command, type CommandName, commandNumbers, type Commands, type TombstoneRequest } from './command.ts';
 
 const { bool, fullList, index, str } = shapes;
@@ -80,6 +93,12 @@ const byNumber: ReadonlyMap<number, CommandName> = new Map(
   (Object.entries(commandNumbers) as [CommandName, number][]).map(([name, number]) => [number, name]),
 );
 
+/**
+ * The largest command, in bytes: half of the largest Raft request, because followers could never receive a larger entry.
+ * KV commands are exempt, because they are split into chunks.
+ */
+const commandBytesMax = 32 * 1024 * 1024;
+
 /** The bytes of the command's entry in the log. */
 export function encodeCommand(command: Command): Uint8Array {
   const body = encodeShape(commandShapes[command.type] as Shape<Command['request']>, command.request);
@@ -87,6 +106,31 @@ export function encodeCommand(command: Command): Uint8Array {
   bytes[0] = commandNumbers[command.type] | (ignorable.has(command.type) ? ignorableBit : 0);
   bytes.set(body, 1);
   return bytes;
+}
+
+/**
+ * Encodes a command and decodes it again with the limits of an RPC request. Every command passes here before it is
+ * proposed, so the log receives only commands that every server can read.
+ * @returns the bytes for the log, and the command as the servers will apply it.
+ * @throws CallError when the command cannot be stored.
+ */
+export function prepareCommand(command: Command): { readonly bytes: Uint8Array; readonly decoded: Command } {
+  try {
+    const bytes = encodeCommand(command);
+    if (bytes.length > commandBytesMax && command.type !== 'KVS') {
+      throw new CallError(
+        `the request cannot be stored: it takes ${bytes.length} bytes, the limit is ${commandBytesMax}`,
+      );
+    }
+    return { bytes, decoded: decodeBody(command.type, bytes) };
+  } catch (error) {
+    if (!(error instanceof MsgpackError)) throw error;
+    throw new CallError(`the request cannot be stored: ${error.message}`, { cause: error });
+  }
+}
+
+function decodeBody(type: CommandName, bytes: Uint8Array, options?: ReadOptions): Command {
+  return { type, request: decodeShape(commandShapes[type] as Shape<unknown>, bytes.subarray(1), options) } as Command;
 }
 
 /** A command that this version cannot apply and may not pass over. */
@@ -103,7 +147,8 @@ export class UnknownCommandError extends Error {
 
 /**
  * @returns null for one that is unknown and may be passed over: it takes an index and does nothing.
- * @throws UnknownCommandError
+ * @throws CommandFaultError for a value outside the range of its field, which no version can apply.
+ * @throws UnknownCommandError for an unknown command or structure, which a newer version may have applied.
  */
 export function decodeCommand(bytes: Uint8Array): Command | null {
   const first = bytes[0];
@@ -114,8 +159,9 @@ export function decodeCommand(bytes: Uint8Array): Command | null {
     throw new UnknownCommandError(`command ${first} is not known here`);
   }
   try {
-    return { type, request: decodeShape(commandShapes[type] as Shape<unknown>, bytes.subarray(1)) } as Command;
+    return decodeBody(type, bytes, { stored: true });
   } catch (error) {
+    if (error instanceof MsgpackRangeError) throw new CommandFaultError(type, error);
     if (!(error instanceof MsgpackError)) throw error;
     throw new UnknownCommandError(`${type}: ${error.message}`);
   }

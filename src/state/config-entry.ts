@@ -12,15 +12,16 @@ import {
 } from '../model/index.ts';
 import { compileDiscoveryChain, type FindEntry, protocolOf } from './discovery-chain.ts';
 import type { IndexRows } from './index-rows.ts';
+import { joinKey } from './join-key.ts';
 import { RowTable } from './row-table.ts';
 import type { Answer } from './answer.ts';
 import type { Transaction } from './transaction.ts';
 
 type WatchList = string[] | undefined;
 
-/** Names are compared without regard to case. NUL stands in no kind. */
+/** Names are compared without regard to case. */
 function keyOf(kind: string, name: string): string {
-  return `${kind}\0${name.toLowerCase()}`;
+  return joinKey(kind, name.toLowerCase());
 }
 
 /** Kinds that a discovery chain begins with. */

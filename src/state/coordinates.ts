@@ -5,6 +5,7 @@
 import { type Coordinate, coordinateDimensions, type NodeCoordinate } from '../model/index.ts';
 import type { Catalog } from './catalog.ts';
 import type { IndexRows } from './index-rows.ts';
+import { joinKey } from './join-key.ts';
 import { RowTable } from './row-table.ts';
 import type { Answer } from './answer.ts';
 import type { Transaction } from './transaction.ts';
@@ -13,8 +14,7 @@ type WatchList = string[] | undefined;
 
 const tableName = 'coordinates';
 const nodeWatchKey = (node: string): string => `coordinates-of-node:${node.toLowerCase()}`;
-/** NUL stands in no name. */
-const keyOf = (node: string, segment: string): string => `${node}\0${segment}`.toLowerCase();
+const keyOf = (node: string, segment: string): string => joinKey(node, segment).toLowerCase();
 
 export class CoordinateTable {
   readonly #rows: IndexRows;

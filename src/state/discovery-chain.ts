@@ -39,6 +39,13 @@ export interface ChainRequest {
 const connectTimeoutDefaultNs = 5e9;
 /** Protocols that requests can be told apart in, so that they can be routed and split. */
 const httpLike: readonly string[] = ['http', 'http2', 'grpc'];
+/**
+ * Chains are compiled while a command is applied. These limits make an oversized chain fail in the same way on every
+ * server, before it exhausts the stack or the heap. The first counts splitters that lead to each other.
+ */
+const splitterDepthMax = 256;
+/** Splits that flattening may create: their number can double with each level of splitters. */
+const flattenedSplitsMax = 250_000;
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 type Target = Mutable<DiscoveryTarget>;
@@ -134,11 +141,12 @@ class Compiler {
     return this.#splitter(service) ?? this.#resolver(this.#target(service, ''));
   }
 
-  #splitter(service: string): string | undefined {
+  #splitter(service: string, depth = 1): string | undefined {
     const key = `splitter:${service}.${defaultNamespace}`;
     if (this.#nodes.has(key)) return key;
     const splitter = this.#find('service-splitter', service);
     if (splitter === undefined) return undefined;
+    this.#limitDepth(depth);
     const splits: DiscoverySplit[] = [];
     // Recorded before its splits are followed, so that a circle ends.
     this.#record({ Type: 'splitter', Name: `${service}.${defaultNamespace}`, Splits: splits });
@@ -147,7 +155,7 @@ class Compiler {
     for (const split of splitter.Splits ?? []) {
       const to = split.Service || service;
       const subset = split.ServiceSubset ?? '';
-      const further = to !== service && subset === '' ? this.#splitter(to) : undefined;
+      const further = to !== service && subset === '' ? this.#splitter(to, depth + 1) : undefined;
       const NextNode = further ?? this.#resolver(this.#target(to, subset));
       splits.push({ Weight: split.Weight ?? 0, NextNode });
     }
@@ -254,7 +262,8 @@ class Compiler {
 
   #failoverTargets(target: Target, resolver: ServiceResolver | undefined): Target[] {
     const all = resolver?.Failover ?? {};
-    const failover = all[target.ServiceSubset ?? ''] ?? all['*'];
+    const subset = target.ServiceSubset ?? '';
+    const failover = Object.hasOwn(all, subset) ? all[subset] : all['*'];
     if (failover === undefined) return [];
     const datacenters = failover.Datacenters?.length ? failover.Datacenters : [''];
     return datacenters
@@ -318,17 +327,31 @@ class Compiler {
 
   /** A split into a split becomes one split. There are no circles any more. */
   #flattenSplitters(): void {
-    const flat = (split: DiscoverySplit): readonly DiscoverySplit[] => {
+    let created = 0;
+    const flat = (split: DiscoverySplit, depth: number): readonly DiscoverySplit[] => {
       const inner = this.#nodes.get(split.NextNode)?.Splits;
       if (inner === undefined) return [split];
-      return inner.flatMap(flat).map(({ Weight, NextNode }) => ({
+      this.#limitDepth(depth);
+      const splits = inner.flatMap((next) => flat(next, depth + 1));
+      created += splits.length;
+      if (created > flattenedSplitsMax) {
+        throw new CallError(
+          `discovery chain "${this.#request.service}" expands to more than ${flattenedSplitsMax} splits`,
+        );
+      }
+      return splits.map(({ Weight, NextNode }) => ({
         Weight: normalSplitWeight((split.Weight * Weight) / 100),
         NextNode,
       }));
     };
     for (const node of this.#nodes.values()) {
-      if (node.Splits !== undefined) node.Splits = node.Splits.flatMap(flat);
+      if (node.Splits !== undefined) node.Splits = node.Splits.flatMap((split) => flat(split, 2));
     }
+  }
+
+  #limitDepth(depth: number): void {
+    if (depth <= splitterDepthMax) return;
+    throw new CallError(`discovery chain "${this.#request.service}" nests more than ${splitterDepthMax} splitters`);
   }
 
   #removeUnused(startNode: string): void {

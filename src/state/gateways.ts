@@ -123,7 +123,7 @@ function withInstances<T>(
   if (gateways.length === 0) return own;
   const answers = gateways.map(instancesOf);
   return {
-    index: Math.max(own.index, ...answers.map(({ index }) => index)),
+    index: answers.reduce((highest, { index }) => Math.max(highest, index), own.index),
     result: [...own.result, ...answers.flatMap(({ result }) => result)],
   };
 }

@@ -1,13 +1,15 @@
 export { aclPolicyHash, aclRoleHash, aclTokenHash } from './acl-hash.ts';
 export { type AclCommandName, type AclCommands, type AclSnapshot, type AclTables, isLegacyToken } from './acl.ts';
 export { type Chunk, ChunkAssembler, ChunkError, chunksOf, type WaitingChunk } from './chunks.ts';
-export { decodeCommand, encodeCommand, UnknownCommandError } from './command-codec.ts';
+export { decodeCommand, encodeCommand, prepareCommand, UnknownCommandError } from './command-codec.ts';
+export { CommandFaultError } from './command-failure.ts';
 export { type Command, type CommandName, commandNumbers, type CommandOf, type CommandResult } from './command.ts';
 export type { TombstoneRequest } from './command.ts';
 export { isOfOurSpace, isPoint } from './coordinates.ts';
 export { type ChainRequest, type CompiledChain, compileDiscoveryChain } from './discovery-chain.ts';
 export { gatewayServices, ingressHealth, meshHealth, meshNodes } from './gateways.ts';
 export type { IndexRow } from './index-rows.ts';
+export { joinKey } from './join-key.ts';
 export type { KvTable, Tombstone } from './kv-table.ts';
 export { type CommandEntry, ReplicatedState } from './replicated-state.ts';
 export { OrderedMap } from './ordered-map.ts';

@@ -2,6 +2,7 @@
  * Intention: create, update or delete one. Source and destination together are unique; what an update leaves out is
  * gone, but for the time of creation.
  */
+import { goZeroTime } from '../codec/index.ts';
 import { frozenList } from '../lib/index.ts';
 import {
   CallError,
@@ -135,8 +136,8 @@ const emptyIntention: Intention = {
   DefaultPort: 0,
   Meta: null,
   Precedence: 0,
-  CreatedAt: '',
-  UpdatedAt: '',
+  CreatedAt: goZeroTime,
+  UpdatedAt: goZeroTime,
   Hash: new Uint8Array(),
   CreateIndex: 0,
   ModifyIndex: 0,

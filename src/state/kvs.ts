@@ -88,7 +88,9 @@ export function lock(tables: LockTables, tx: Transaction, wanted: Wanted): boole
   const before = tables.kv.get(wanted.Key);
   if (before !== undefined && before.Session !== '' && before.Session !== session) return false;
   const again = before?.Session === session;
-  write(tables, tx, wanted, (before?.LockIndex ?? 0) + (again ? 0 : 1), session);
+  // A request can set any lock index, and a snapshot holds only safe integers.
+  const lockIndex = Math.min((before?.LockIndex ?? 0) + (again ? 0 : 1), Number.MAX_SAFE_INTEGER);
+  write(tables, tx, wanted, lockIndex, session);
   return true;
 }
 

@@ -13,8 +13,17 @@ function compare(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-/** Comes behind every string that begins with the same prefix, as byte strings and names in practice hold no such unit. */
-const last = '\uffff';
+const codeUnitMax = 0xffff;
+
+/** The range of the keys that begin with `prefix`, as the tree's range methods take it. */
+function rangeOf<V>(tree: BTree<V>, prefix: string): readonly [low: string, high: string, includeHigh: boolean] {
+  for (let at = prefix.length - 1; at >= 0; at--) {
+    const unit = prefix.charCodeAt(at);
+    if (unit < codeUnitMax) return [prefix, prefix.slice(0, at) + String.fromCharCode(unit + 1), false];
+  }
+  const highest = tree.maxKey() ?? prefix;
+  return [prefix, highest < prefix ? prefix : highest, true];
+}
 
 /** What is listed in order: a map, or a part of one. */
 export interface Ordered<V> {
@@ -94,7 +103,8 @@ export class OrderedMap<V> implements Ordered<V> {
 
   /** The same for the keys that begin with `prefix`: costs what it finds. */
   forPrefix(prefix: string, visit: (value: V, key: string) => void): void {
-    this.#grown().forRange(prefix, prefix + last, false, (key, value) => {
+    const tree = this.#grown();
+    tree.forRange(...rangeOf(tree, prefix), (key, value) => {
       visit(value, key);
     });
   }
@@ -104,7 +114,8 @@ export class OrderedMap<V> implements Ordered<V> {
     return {
       holds: (count) => {
         let found = 0;
-        this.#grown().forRange(prefix, prefix + last, false, () => (++found < count ? undefined : { break: found }));
+        const tree = this.#grown();
+        tree.forRange(...rangeOf(tree, prefix), () => (++found < count ? undefined : { break: found }));
         return found >= count;
       },
       get: (key) => this.get(key),
@@ -121,8 +132,9 @@ export class OrderedMap<V> implements Ordered<V> {
 
   /** Up to `limit` values whose keys begin with `prefix`. */
   firstOfPrefix(prefix: string, limit: number): V[] {
+    const tree = this.#grown();
     // The tree gives one more than it is asked for.
-    const pairs = this.#grown().getRange(prefix, prefix + last, false, limit);
+    const pairs = tree.getRange(...rangeOf(tree, prefix), limit);
     return pairs.slice(0, limit).map(([, value]) => value);
   }
 

@@ -32,15 +32,16 @@ export class ReplicatedState {
    * Applies a committed entry.
    * @returns the command's result, or its failure; null for a chunk that is not the last, and for what may be passed over.
    * @throws UnknownCommandError, ChunkError when the state would no longer be the others'.
+   * @throws RangeError when this process runs out of stack or memory; see command-failure.ts.
    */
   apply({ Index, Term, Data, Extensions }: CommandEntry): CommandResult | CallError {
     const data = Data ?? new Uint8Array();
     const bytes = Extensions === null ? data : this.#chunks.add(Term, data, Extensions);
     if (bytes === null) return null;
-    const command = decodeCommand(bytes);
-    if (command === null) return null;
-    this.#onCommand?.(command);
     try {
+      const command = decodeCommand(bytes);
+      if (command === null) return null;
+      this.#onCommand?.(command);
       return this.#store.apply(Index, command);
     } catch (error) {
       if (error instanceof CallError) return error;

@@ -2,6 +2,7 @@
  * The sessions, found by id, by node and by the checks they are bound to. Ids and names match without regard to case.
  */
 import { CallError, type Session, sessionCheckIds } from '../model/index.ts';
+import { joinKey } from './join-key.ts';
 import { OrderedMap } from './ordered-map.ts';
 import type { Transaction } from './transaction.ts';
 import { isUuid } from './uuid.ts';
@@ -57,13 +58,12 @@ export class SessionTable {
   }
 }
 
-/** NUL stands in no name. */
 function nodeKey(node: string, id: string): string {
-  return `${node}\0${id}`.toLowerCase();
+  return joinKey(node, id).toLowerCase();
 }
 
 function checkKey(node: string, checkId: string, id: string): string {
-  return `${node}\0${checkId}\0${id}`.toLowerCase();
+  return joinKey(node, joinKey(checkId, id)).toLowerCase();
 }
 
 function found(map: OrderedMap<Session>, prefix: string): Session[] {

@@ -30,6 +30,7 @@ import {
 import { aclAppliers, type AclSnapshot, type AclTables } from './acl.ts';
 import type { Catalog, LongCatalogRead, NodeEntry, ServiceGroup, ServiceInstances } from './catalog.ts';
 import type { Answer } from './answer.ts';
+import { commandFailure } from './command-failure.ts';
 import type { CommandName, CommandOf, CommandResult } from './command.ts';
 import { applyCoordinates, type CoordinateTable } from './coordinates.ts';
 import { applyAutopilot, type AutopilotRow } from './autopilot.ts';
@@ -184,7 +185,7 @@ export class StateStore {
   /**
    * Applies the command logged at `index`, which must be greater than the last, then wakes who watches what it
    * changed. A failed command consumes its index and changes nothing.
-   * @throws CallError the command's own failure, in the peer's words.
+   * @throws CallError the command's own failure, in the peer's words. Any other error must stop the server.
    */
   apply<T extends CommandName>(index: number, command: CommandOf<T>): CommandResult<T> {
     invariant(index > this.#lastIndex, `command ${index} comes after ${this.#lastIndex}`);
@@ -196,7 +197,7 @@ export class StateStore {
       result = appliers[command.type](this.#tables, tx, command.request);
     } catch (error) {
       tx.rollback();
-      throw error;
+      throw commandFailure(command.type, error);
     }
     tx.commit();
     for (const change of tx.sessionChanges) for (const listener of this.#sessionListeners) listener(change);
@@ -493,7 +494,9 @@ export class StateStore {
   }
 
   #rowOfInstances(group: ServiceGroup): number {
-    return this.#rows.max(...[...this.#namesOf(group)].map(serviceRow));
+    let index = 0;
+    for (const name of this.#namesOf(group)) index = Math.max(index, this.#rows.get(serviceRow(name)));
+    return index;
   }
 
   #answer<T>(index: number, result: T): Answer<T> {

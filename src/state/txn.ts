@@ -44,7 +44,7 @@ export function runTxn(tables: TxnTables, tx: Transaction, ops: readonly TxnOp[]
   const errors: TxnError[] = [];
   for (const [OpIndex, op] of ops.entries()) {
     try {
-      results.push(...runOp(tables, tx, op));
+      for (const result of runOp(tables, tx, op)) results.push(result);
     } catch (error) {
       if (!(error instanceof CallError)) throw error;
       errors.push({ OpIndex, What: error.message });

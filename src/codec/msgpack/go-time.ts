@@ -3,7 +3,7 @@
  * where −1 says "UTC" and 0 a named zone that has no offset. In memory it is the text that Go's JSON shows,
  * `2026-11-20T09:54:30.580111822Z`.
  */
-import { MsgpackError } from './error.ts';
+import { MsgpackError, MsgpackRangeError } from './error.ts';
 
 const version = 1;
 const timeBytes = 15;
@@ -25,10 +25,15 @@ export const goZeroTime = '0001-01-01T00:00:00Z';
 export function encodeGoTime(text: string, zone: 'utc' | 'local'): Uint8Array {
   const match = /^(\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2})(?:\.(\d{1,9}))?(Z|[+-]\d{2}:\d{2})$/.exec(text);
   const wallMs = match === null ? Number.NaN : Date.parse(`${match[1]}Z`);
-  if (match === null || Number.isNaN(wallMs)) throw new MsgpackError(`${JSON.stringify(text)} is no RFC 3339 time`);
+  if (match === null || Number.isNaN(wallMs))
+    throw new MsgpackError(`${JSON.stringify(text)} is no RFC 3339 time`, 'encode');
   const offset = match[3]!;
   const minutes =
     offset === 'Z' ? 0 : Number(`${offset[0]}1`) * (Number(offset.slice(1, 3)) * 60 + Number(offset.slice(4)));
+  // Go refuses an offset of -1 minute too, because that value marks UTC.
+  if (Math.abs(minutes) >= minutesMax || minutes === utcMarker) {
+    throw new MsgpackRangeError(`the time zone offset ${offset} is not supported`, 'encode');
+  }
   const bytes = Buffer.alloc(timeBytes);
   bytes[0] = version;
   const seconds = wallMs / 1000 - minutes * 60 + unixOffsetSeconds;
@@ -59,7 +64,7 @@ export function decodeGoTime(bytes: Uint8Array | null): string {
     wallSeconds < unixSecondsMin ||
     wallSeconds > unixSecondsMax
   ) {
-    throw new MsgpackError('a time outside the years 0 to 9999');
+    throw new MsgpackRangeError('a time outside the years 0 to 9999');
   }
   const milliseconds = nanoseconds / 1e6;
   // To the millisecond it is the text that the language makes: strings put together keep their parts beside them.

@@ -3,9 +3,9 @@
  *
  * No library: `@msgpack/msgpack` and `msgpackr` write the newer types, which the peer refuses where it expects text.
  */
-export { MsgpackError, MsgpackTruncated } from './error.ts';
+export { MsgpackError, MsgpackRangeError, MsgpackTruncated } from './error.ts';
 export { goZeroTime } from './go-time.ts';
-export { MsgpackReader, type MsgpackType } from './reader.ts';
+export { MsgpackReader, type MsgpackType, type ReadOptions } from './reader.ts';
 export { converted, empty, newer, nil, opt, type OptionalShape, record, type RecordFields, text } from './record.ts';
 export { decodeShape, encodeShape, type Shape, type ShapeInput, type ShapeOf } from './shape.ts';
 /** The shapes themselves, under one name because theirs are short: `shapes.struct({ Node: shapes.str })`. */

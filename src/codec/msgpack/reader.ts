@@ -3,7 +3,7 @@
  * small integers, integers in any width that holds them, 0 and 1 as bool, nil as anything. Every length is checked
  * against the bytes that are there before anything is made.
  */
-import { MsgpackError, MsgpackTruncated } from './error.ts';
+import { MsgpackError, MsgpackRangeError, MsgpackTruncated } from './error.ts';
 import { recentText, recentTextBytesMax } from './recent-texts.ts';
 
 /**
@@ -14,20 +14,41 @@ const placesMin = 1 << 20;
 const bytesPerPlace = 2;
 /** More than that are of no message, however long: a quarter of a gigabyte of memory at least. */
 const placesMax = 1 << 25;
+/**
+ * The most places that one byte of an encoder's output can fill: an empty list in a list fills two. Records fill fewer,
+ * because an encoder writes the names of their fields. This budget therefore admits every record that can be written.
+ */
+const storedPlacesPerByte = 2;
+
+export interface ReadOptions {
+  /**
+   * The input is a log entry or a snapshot record, which a server has already accepted. The budget for values grows with
+   * the input, and an integer beyond 2^53, which a Consul server can store, is read as the nearest safe integer.
+   */
+  readonly stored?: boolean;
+  /** A negative number in an unsigned field is read as 0. */
+  readonly clampUnsigned?: boolean;
+}
+
+const strict: ReadOptions = {};
 
 /** What kind of value a first byte begins. */
 export type MsgpackType = 'nil' | 'bool' | 'int' | 'float' | 'raw' | 'bin' | 'array' | 'map';
 
 export class MsgpackReader {
   readonly #bytes: Buffer;
+  readonly #options: ReadOptions;
   #at: number;
   /** Places that are left to fill. */
   #places: number;
 
-  constructor(bytes: Uint8Array, position = 0) {
+  constructor(bytes: Uint8Array, position = 0, options = strict) {
     this.#bytes = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     this.#at = position;
-    this.#places = Math.min(placesMax, placesMin + Math.floor(bytes.byteLength / bytesPerPlace));
+    this.#options = options;
+    this.#places = options.stored
+      ? placesMin + bytes.byteLength * storedPlacesPerByte
+      : Math.min(placesMax, placesMin + Math.floor(bytes.byteLength / bytesPerPlace));
   }
 
   /** Offset of the next value. */
@@ -68,15 +89,17 @@ export class MsgpackReader {
     }
     const value = this.#integer('an integer');
     const number = Number(value);
-    if (!Number.isSafeInteger(number)) throw new MsgpackError(`the integer ${value} is beyond 2^53`);
-    return number;
+    if (Number.isSafeInteger(number)) return number;
+    if (this.#options.stored) return Math.sign(number) * Number.MAX_SAFE_INTEGER;
+    throw new MsgpackRangeError(`the integer ${value} is beyond 2^53`);
   }
 
   /** An integer from 0 to 2^64 - 1; nil is 0. */
   uint64(): bigint {
     const value = BigInt(this.#integer('an unsigned integer'));
-    if (value < 0n) throw new MsgpackError(`the unsigned integer is negative: ${value}`);
-    return value;
+    if (value >= 0n) return value;
+    if (this.#options.clampUnsigned) return 0n;
+    throw new MsgpackRangeError(`the unsigned integer is negative: ${value}`);
   }
 
   /** An integer from -2^63 to 2^64 - 1; nil is 0. */
@@ -153,7 +176,7 @@ export class MsgpackReader {
 
   /** Reads what is msgpack again inside a value that was read here. */
   nested<T>(bytes: Uint8Array, read: (reader: MsgpackReader) => T): T {
-    const inner = new MsgpackReader(bytes);
+    const inner = new MsgpackReader(bytes, 0, this.#options);
     inner.#places = this.#places;
     const value = read(inner);
     this.#places = inner.#places;

@@ -1,14 +1,15 @@
 /**
  * A shape describes one type of the wire in both directions, and the TypeScript type follows from it.
  */
-import { MsgpackError, MsgpackTruncated } from './error.ts';
+import { MsgpackError, MsgpackRangeError, MsgpackTruncated } from './error.ts';
 import { decodeGoTime, encodeGoTime, goZeroTime } from './go-time.ts';
-import { MsgpackReader } from './reader.ts';
+import { MsgpackReader, type ReadOptions } from './reader.ts';
 import { type MsgpackValue, readValue, setOwn, writeValue } from './value.ts';
 import { MsgpackWriter } from './writer.ts';
 
 /** @typeParam T what is read. @typeParam In what may be written, which may lack fields. */
 export interface Shape<out T, in In = T> {
+  /** @throws MsgpackError for a value that {@link read} would refuse. */
   write(writer: MsgpackWriter, value: In): void;
   /** @throws MsgpackError */
   read(reader: MsgpackReader): T;
@@ -33,8 +34,8 @@ export function encodeShape<In>(shape: Shape<unknown, In>, value: In): Uint8Arra
 }
 
 /** Reads one value; what follows it is not looked at, as with the peer. @throws MsgpackError */
-export function decodeShape<T>(shape: Shape<T, never>, bytes: Uint8Array): T {
-  return shape.read(new MsgpackReader(bytes));
+export function decodeShape<T>(shape: Shape<T, never>, bytes: Uint8Array, options?: ReadOptions): T {
+  return shape.read(new MsgpackReader(bytes, 0, options));
 }
 
 /** Text. Use {@link byteString} where the bytes may be no UTF-8. */
@@ -75,15 +76,20 @@ export const int: Shape<number> = {
 };
 
 function unsigned(max: number): Shape<number> {
+  const checked = (value: number, action: 'decode' | 'encode'): number => {
+    if (value < 0 || value > max) throw new MsgpackRangeError(`${value} is outside 0 to ${max}`, action);
+    return value;
+  };
   return {
-    write: (writer, value) => writer.int(value),
-    read: (reader) => {
-      const value = reader.int();
-      if (value < 0 || value > max) throw new MsgpackError(`${value} is outside 0 to ${max}`);
-      return value;
-    },
+    write: (writer, value) => writer.int(checked(value, 'encode')),
+    read: (reader) => checked(reader.int(), 'decode'),
     zero: 0,
   };
+}
+
+function writeUnsigned(writer: MsgpackWriter, value: number | bigint): void {
+  if (value < 0) throw new MsgpackRangeError(`the unsigned integer is negative: ${value}`, 'encode');
+  writer.int(value);
 }
 
 export const uint8 = unsigned(0xff);
@@ -94,14 +100,14 @@ export const uint = unsigned(Number.MAX_SAFE_INTEGER);
 
 /** All 64 bits, as in KV flags. */
 export const uint64: Shape<bigint> = {
-  write: (writer, value) => writer.int(value),
+  write: writeUnsigned,
   read: (reader) => reader.uint64(),
   zero: 0n,
 };
 
 /** An index that a user may have made up: what is beyond 2^53 is read as 2^53 - 1, which no index reaches. */
 export const index: Shape<number> = {
-  write: (writer, value) => writer.int(value),
+  write: writeUnsigned,
   read: (reader) => {
     const value = reader.uint64();
     return value > BigInt(Number.MAX_SAFE_INTEGER) ? Number.MAX_SAFE_INTEGER : Number(value);
@@ -115,6 +121,7 @@ const int64MaxNs = 2n ** 63n - 1n;
 export const durationNs: Shape<number> = {
   write: (writer, value) => {
     if (Number.isSafeInteger(value)) writer.int(value);
+    else if (!Number.isFinite(value)) throw new MsgpackRangeError(`${value} is not a duration`, 'encode');
     else {
       const wide = BigInt(Math.trunc(value));
       writer.int(wide > int64MaxNs ? int64MaxNs : wide < -int64MaxNs ? -int64MaxNs : wide);
@@ -318,6 +325,15 @@ export function lazy<T, In = T>(shape: () => Shape<T, In>): Shape<T, In> {
       return shape().zero;
     },
   };
+}
+
+/** Writes one field of a record; an error names the field. */
+export function writeAt<In>(name: string, shape: Shape<unknown, In>, writer: MsgpackWriter, value: In): void {
+  try {
+    shape.write(writer, value);
+  } catch (error) {
+    throw error instanceof MsgpackError ? error.within(name) : error;
+  }
 }
 
 /** Reads one part of a value; an error says which. */

@@ -3,7 +3,7 @@
  * unknown keys passed over, missing ones zero; as an array too, in the order of declaration.
  */
 import type { MsgpackReader } from './reader.ts';
-import { encodeShape, readAt, type Shape, type ShapeInput, type ShapeOf, str } from './shape.ts';
+import { encodeShape, readAt, type Shape, type ShapeInput, type ShapeOf, str, writeAt } from './shape.ts';
 import type { MsgpackWriter } from './writer.ts';
 
 export type Fields = Readonly<Record<string, Shape<unknown, never>>>;
@@ -69,7 +69,7 @@ export function structAs<T>(
     for (const { name, shape, key } of present) {
       writer.encoded(key);
       const field = value[name];
-      shape.write(writer, field === undefined ? shape.zero : field);
+      writeAt(name, shape, writer, field === undefined ? shape.zero : field);
     }
   };
 
@@ -79,7 +79,7 @@ export function structAs<T>(
     for (const { name, shape, key } of present) {
       writer.encoded(key);
       const field = value[name] === undefined ? shape.zero : value[name];
-      if (shape.writing === undefined) shape.write(writer, field);
+      if (shape.writing === undefined) writeAt(name, shape, writer, field);
       else yield* shape.writing(writer, field);
     }
   }

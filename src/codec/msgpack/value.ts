@@ -23,7 +23,7 @@ const depthMax = 100;
 
 /** @throws MsgpackError when `value` holds something that has no form on the wire, or is nested too deep. */
 export function writeValue(writer: MsgpackWriter, value: unknown, depth = 0): void {
-  if (depth > depthMax) throw new MsgpackError(`values nested more than ${depthMax} deep`);
+  if (depth > depthMax) throw new MsgpackError(`values nested more than ${depthMax} deep`, 'encode');
   if (value === null || value === undefined) writer.nil();
   else if (typeof value === 'string') writer.str(value);
   else if (typeof value === 'number') writer.float64(value);
@@ -40,7 +40,7 @@ export function writeValue(writer: MsgpackWriter, value: unknown, depth = 0): vo
       writer.str(key);
       writeValue(writer, item, depth + 1);
     }
-  } else throw new MsgpackError(`a ${typeof value} has no form on the wire`);
+  } else throw new MsgpackError(`a ${typeof value} has no form on the wire`, 'encode');
 }
 
 /** @throws MsgpackError */

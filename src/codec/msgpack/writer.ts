@@ -2,7 +2,7 @@
  * Writes msgpack exactly as the peer's Go library does: the old dialect with one "raw" family for text and bytes, no
  * str8, no bin, no ext; integers in the shortest form, non-negative ones as unsigned.
  */
-import { invariant } from '../../lib/index.ts';
+import { MsgpackRangeError } from './error.ts';
 
 /** Most messages fit; the buffer doubles from here. */
 const initialBytes = 256;
@@ -52,14 +52,15 @@ export class MsgpackWriter {
     this.#byte(value ? 0xc3 : 0xc2);
   }
 
-  /** Any integer from -2^63 to 2^64 - 1; a number must be a safe integer. */
+  /** Any integer from -2^63 to 2^64 - 1; a number must be a safe integer. @throws MsgpackRangeError */
   int(value: number | bigint): void {
     if (typeof value === 'bigint') {
       if (value >= -0x80000000n && value <= 0xffffffffn) this.int(Number(value));
       else this.#wide(value);
       return;
     }
-    invariant(Number.isSafeInteger(value), 'an integer on the wire is exact');
+    if (!Number.isSafeInteger(value))
+      throw new MsgpackRangeError(`an integer on the wire is exact, got ${value}`, 'encode');
     if (value >= 0) {
       if (value < 0x80) this.#byte(value);
       else if (value <= 0xff) this.#marked(0xcc, value, 1);
@@ -155,7 +156,9 @@ export class MsgpackWriter {
   }
 
   #wide(value: bigint): void {
-    invariant(value >= int64Min && value <= uint64Max, `an integer on the wire has 64 bits, got ${value}`);
+    if (value < int64Min || value > uint64Max) {
+      throw new MsgpackRangeError(`an integer on the wire has 64 bits, got ${value}`, 'encode');
+    }
     this.#reserve(9);
     this.#buffer[this.#length] = value >= 0n ? 0xcf : 0xd3;
     this.#buffer.writeBigUInt64BE(BigInt.asUintN(64, value), this.#length + 1);

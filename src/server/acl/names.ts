@@ -6,7 +6,7 @@ import {
   type ACLServiceIdentity,
   CallError,
 } from '../../model/index.ts';
-import type { StateStore } from '../../state/index.ts';
+import { joinKey, type StateStore } from '../../state/index.ts';
 
 /** Longest name of a policy or an auth method. */
 const nameMax = 128;
@@ -123,6 +123,6 @@ function union(a: ACLServiceIdentity, b: ACLServiceIdentity): readonly string[] 
 }
 
 function mergedNodes(identities: readonly ACLNodeIdentity[]): readonly ACLNodeIdentity[] {
-  const merged = new Map(identities.map((identity) => [`${identity.NodeName}\0${identity.Datacenter}`, identity]));
+  const merged = new Map(identities.map((identity) => [joinKey(identity.NodeName, identity.Datacenter), identity]));
   return [...merged].toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([, identity]) => identity);
 }

@@ -3,7 +3,14 @@
  * keep their indexes; what is not in a snapshot (who is bound to which check, which key is held by whom, look-ups by
  * name) follows from the rows.
  */
-import { decodeShape, MsgpackError, MsgpackReader, MsgpackStream, type Shape } from '../../codec/index.ts';
+import {
+  decodeShape,
+  MsgpackError,
+  MsgpackReader,
+  MsgpackStream,
+  type ReadOptions,
+  type Shape,
+} from '../../codec/index.ts';
 import { CallError, emptyToken, type Node } from '../../model/index.ts';
 import { writeCheck, writeNode, writeService } from '../catalog-writes.ts';
 import { ChunkAssembler } from '../chunks.ts';
@@ -17,6 +24,12 @@ import { header, recordNameOf, recordShapes, type RecordName, type RecordOf } fr
 
 /** Longest record, bytes: larger than any value that a log entry holds. */
 const recordBytesMax = 1024 ** 3;
+
+/**
+ * A record can combine several commands, so it can exceed the limits of one request. A server in -dev mode used to store
+ * negative numbers in unsigned fields; such a field must not make the whole snapshot unreadable.
+ */
+const recordOptions: ReadOptions = { stored: true, clampUnsigned: true };
 
 /** What was given is no snapshot, or not one that this version can take over. */
 export class SnapshotError extends Error {
@@ -174,5 +187,5 @@ export class SnapshotRestore {
 
 function restore<N extends RecordName>(target: Target, type: N, bytes: Uint8Array): void {
   const shape = recordShapes[type].shape as Shape<unknown>;
-  restorers[type](target, decodeShape(shape, bytes) as RecordOf<N>);
+  restorers[type](target, decodeShape(shape, bytes, recordOptions) as RecordOf<N>);
 }

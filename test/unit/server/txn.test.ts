@@ -126,8 +126,8 @@ describe('results', () => {
     const a = { LockIndex: 0, Key: 'a', Flags: 2n ** 64n - 1n, Session: '', CreateIndex: index, ModifyIndex: index };
     expect(Results).toEqual([
       { KV: { ...a, Value: null } },
-      { KV: { ...a, Value: Buffer.from('1') } },
-      { KV: { ...a, Value: Buffer.from('1') } },
+      { KV: { ...a, Value: Uint8Array.of(0x31) } },
+      { KV: { ...a, Value: Uint8Array.of(0x31) } },
       { KV: { LockIndex: 0, Key: 'k', Flags: 0n, Session: '', Value: null, CreateIndex: 4, ModifyIndex: 4 } },
     ]);
     expect(single.store.kvList('').result).toBe(null);

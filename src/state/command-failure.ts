@@ -1,0 +1,26 @@
+/**
+ * Decides which errors fail a committed command and which stop the server. A command may fail only if it fails on every
+ * server, because a server that skips a command that the others apply would hold a different state.
+ */
+import { CallError } from '../model/index.ts';
+
+/** A committed command that failed because it is malformed or exposed a bug. It changed nothing. */
+export class CommandFaultError extends CallError {
+  constructor(command: string, cause: Error) {
+    super(`the ${command} command was not applied: ${cause.message}`, { cause });
+  }
+}
+
+/** Node.js reports these limits with a plain `Error`. */
+const exhaustionCodes: ReadonlySet<unknown> = new Set(['ERR_STRING_TOO_LONG', 'ERR_MEMORY_ALLOCATION_FAILED']);
+
+/**
+ * Returns the error that the caller of a command sees after the rollback. Applying a command reads only the state and
+ * the command, so an error is the same on every server, unless this process ran out of stack or memory. V8 reports
+ * that with a `RangeError`, which is returned unchanged and stops the server.
+ */
+export function commandFailure(command: string, error: unknown): unknown {
+  if (error instanceof CallError || !(error instanceof Error)) return error;
+  const isExhaustion = error instanceof RangeError || ('code' in error && exhaustionCodes.has(error.code));
+  return isExhaustion ? error : new CommandFaultError(command, error);
+}

@@ -1,0 +1,123 @@
+// Requests that once stopped a server at every restart, and the data that such a server left on disk.
+import { readFileSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { encodeMsgpack, type MsgpackValue } from '../../src/codec/index.ts';
+import { nodeDisk } from '../../src/node/disk.ts';
+import { logTypes, SegmentedLog } from '../../src/raft/index.ts';
+import { type CommandName, commandNumbers } from '../../src/state/index.ts';
+import { silentLogger } from '../helpers/logger.ts';
+import { TestAgent } from '../helpers/test-agent.ts';
+
+const router = (Destination: object) => ({ Kind: 'service-router', Name: 'web', Routes: [{ Destination }] });
+const node = (Node: string, rest: object = {}) => ({ Node, Address: '10.0.0.1', ...rest });
+
+describe.each(['server', 'dev'] as const)('in %s mode', (mode) => {
+  let agent: TestAgent;
+
+  beforeAll(async () => {
+    agent = await TestAgent.start({ mode });
+    await agent.put('/v1/config', { Kind: 'service-defaults', Name: 'web', Protocol: 'http' });
+  });
+  afterAll(() => agent?.close());
+
+  test.each([
+    ['NumRetries', '/v1/config', router({ NumRetries: -1 })],
+    ['RetryOnStatusCodes', '/v1/config', router({ RetryOnStatusCodes: [-1] })],
+    ['OutputMaxSize', '/v1/catalog/register', node('n', { Check: { Name: 'c', Definition: { OutputMaxSize: -1 } } })],
+  ])('a negative %s is refused by name', async (field, path, body) => {
+    const response = await agent.put(path, body);
+    expect(response.status).toBeGreaterThanOrEqual(400);
+    expect(response.text).toContain(field);
+    expect((await agent.get('/v1/config/service-router/web')).status).toBe(404);
+    expect((await agent.get('/v1/catalog/node/n')).json).toBeNull();
+  });
+
+  test('names with NUL do not collide', async () => {
+    await agent.put('/v1/catalog/register', node('a\0b', { Service: { ID: 'c', Service: 'nul' } }));
+    await agent.put('/v1/catalog/register', node('a', { Service: { ID: 'b\0c', Service: 'nul' } }));
+    expect((await agent.get('/v1/catalog/service/nul')).json).toHaveLength(2);
+    for (const Node of ['a\0b', 'a']) expect((await agent.put('/v1/catalog/deregister', { Node })).status).toBe(200);
+    expect((await agent.get('/v1/catalog/service/nul')).json).toEqual([]);
+  });
+
+  test('a failed transaction leaves no node ID behind', async () => {
+    const ID = '11111111-2222-3333-4444-555555555555';
+    const response = await agent.put('/v1/txn', [
+      { Node: { Verb: 'set', Node: node('g', { ID }) } },
+      { Node: { Verb: 'delete', Node: node('g') } },
+      { KV: { Verb: 'get', Key: 'missing' } },
+    ]);
+    expect(response.status).toBe(409);
+    expect((await agent.get(`/v1/catalog/node/${ID}`)).json).toBeNull();
+  });
+});
+
+describe('data that an earlier release could not read', () => {
+  let agent: TestAgent;
+
+  beforeAll(async () => {
+    agent = await TestAgent.start();
+  });
+  afterAll(() => agent?.close());
+
+  const restore = async (name: string): Promise<void> => {
+    const archive = readFileSync(new URL(`../fixtures/snapshots/${name}.snap`, import.meta.url));
+    expect((await agent.put('/v1/snapshot', archive)).status).toBe(200);
+  };
+
+  /** Stops the server, appends commands to its log without any validation, and starts it again. */
+  async function restartWith(commands: readonly Uint8Array[]): Promise<void> {
+    await agent.stop();
+    const log = await SegmentedLog.open({ disk: nodeDisk(agent.dataDir), directory: 'raft/log', logger: silentLogger });
+    const [last] = await log.read(log.lastIndex, log.lastIndex, Infinity);
+    const { Index, Term } = last!;
+    await log.append(
+      commands.map((Data, at) => ({ Index: Index + 1 + at, Term, Type: logTypes.command, Data, Extensions: null })),
+    );
+    await log.close();
+    await agent.start();
+    // A write returns only after all earlier entries have been applied.
+    expect((await agent.put('/v1/kv/started', 'yes')).json).toBe(true);
+  }
+
+  const command = (type: CommandName, request: MsgpackValue): Uint8Array =>
+    Buffer.concat([Uint8Array.of(commandNumbers[type]), encodeMsgpack(request)]);
+
+  test('a log with a negative number, colliding names and a large transaction is replayed', async () => {
+    const Check = { Node: 'negative', CheckID: 'c', Definition: { OutputMaxSize: -1n } };
+    const keys = Array.from({ length: 130_000 }, (_, at) => ({ KV: { Verb: 'set', DirEnt: { Key: `p/${at}` } } }));
+    const setAndList = [
+      { KV: { Verb: 'set', DirEnt: { Key: 'x' } } },
+      { KV: { Verb: 'get-tree', DirEnt: { Key: 'p/' } } },
+    ];
+    await restartWith([
+      command('Register', { Node: 'negative', Check }),
+      command('Register', { Node: 'a\0b', Service: { ID: 'c', Service: 'nul' } }),
+      command('Register', { Node: 'a', Service: { ID: 'b\0c', Service: 'nul' } }),
+      command('Deregister', { Node: 'a\0b' }),
+      command('Deregister', { Node: 'a' }),
+      command('Txn', { Ops: keys }),
+      command('Txn', { Ops: setAndList }),
+    ]);
+    expect((await agent.get('/v1/catalog/node/negative')).json).toBeNull();
+    expect((await agent.get('/v1/catalog/service/nul')).json).toEqual([]);
+    expect((await agent.get('/v1/kv/x')).status).toBe(200);
+    expect((await agent.get('/v1/kv/p/129999')).status).toBe(200);
+  });
+
+  // Both archives were saved by release 0.1.0, which could restore neither.
+  test('a snapshot with a service of 2,200,000 tags is restored, also at the next start', async () => {
+    await restore('oversized-record');
+    await agent.restart();
+    expect((await agent.get('/v1/kv/kept?raw')).text).toBe('yes');
+    expect((await agent.get('/v1/catalog/node/a')).json).toHaveProperty('Services.big.Tags.length', 2_200_000);
+  });
+
+  test('a snapshot from -dev mode with a negative number is restored', async () => {
+    await restore('negative-number');
+    expect((await agent.get('/v1/kv/kept?raw')).text).toBe('yes');
+    expect((await agent.get('/v1/config/service-router/web')).json).toMatchObject({
+      Routes: [{ Destination: { PrefixRewrite: '/new' } }],
+    });
+  });
+});
