@@ -155,7 +155,7 @@ function metaOf(
   { onLeftOut }: InstanceSettings,
 ): readonly ResourceRecord[] {
   try {
-    return metaRecords(parseName(nodeName), ttl, meta);
+    return metaRecords(parseName(nodeName), ttl, meta, onLeftOut);
   } catch (error) {
     if (!(error instanceof DnsFormatError)) throw error;
     onLeftOut(error);

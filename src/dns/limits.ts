@@ -11,6 +11,8 @@ export type Transport = 'udp' | 'tcp';
 
 /** RFC 1035 §2.3.4: what every resolver takes. */
 const udpBytesDefault = 512;
+/** A UDP datagram carries 65,507 bytes, less than a client can announce; the rest is room for the OPT record. */
+const datagramBytesMax = 65_460;
 /** Above this many records a short UDP answer does not help the asker. */
 const udpRecordsMax = 8;
 /** Kept free in UDP messages, as the peer does. */
@@ -32,7 +34,7 @@ export interface LimitedQuestion {
 
 /** Most bytes of a UDP answer to this question. */
 function udpBytesMax(edns: Edns | null): number {
-  return Math.max(udpBytesDefault, edns?.udpSize ?? 0);
+  return Math.min(Math.max(udpBytesDefault, edns?.udpSize ?? 0), datagramBytesMax);
 }
 
 /** Most records of a UDP answer; Infinity when EDNS offers more than the usual 512 bytes. */

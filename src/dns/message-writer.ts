@@ -22,6 +22,8 @@ export const messageBytesMax = 65_535;
 const slackBytes = 1024;
 /** Pointers have 14 bits. */
 const pointerOffsetMax = 0x3fff;
+/** RFC 2181 §8: the largest TTL that resolvers honour, in seconds. */
+const ttlMax = 0x7fff_ffff;
 const questionPointer = 0xc000 | headerBytes;
 
 export interface Sections {
@@ -114,6 +116,12 @@ export function optRecord({ udpSize, clientSubnet }: Edns, dependsOnClient: bool
   return { udpSize, data: Buffer.concat([head, address]) };
 }
 
+/** Replaces a TTL or SOA timer that does not fit an unsigned 32-bit field with the nearest valid value. */
+export function clampSeconds(seconds: number): number {
+  if (seconds > 0xffff_ffff) return ttlMax;
+  return seconds > 0 ? seconds : 0;
+}
+
 function layOut(
   question: { readonly name: Name; readonly type: number; readonly class: number } | null,
   sections: Sections,
@@ -145,7 +153,7 @@ function writeRecord(record: ResourceRecord, hasQuestion: boolean): void {
   else writeBytes(questionName.wire);
   length = scratch.writeUInt16BE(record.type, length);
   length = scratch.writeUInt16BE(record.class, length);
-  length = scratch.writeUInt32BE(record.ttl, length);
+  length = scratch.writeUInt32BE(clampSeconds(record.ttl), length);
   const dataLengthAt = length;
   length += 2;
   if (length + head.length + tail.length > messageBytesMax) {

@@ -7,7 +7,9 @@
 
 /** RFC 1035 §2.3.4. */
 const labelBytesMax = 63;
-const nameBytesMax = 255;
+export const nameBytesMax = 255;
+/** An escape such as `\255` takes four characters for one byte. */
+const nameCharactersMax = 4 * nameBytesMax;
 /** A pointer can only go back; a valid name of 255 bytes has at most 127 labels, so more jumps are a loop. */
 const pointerJumpsMax = 127;
 
@@ -38,6 +40,9 @@ export const rootName: Name = { text: '.', wire: new Uint8Array(1), suffixes: []
  */
 export function parseName(text: string): Name {
   if (text === '.' || text === '') return rootName;
+  if (text.length > nameCharactersMax) {
+    throw new DnsFormatError(`the name ${JSON.stringify(text.slice(0, nameBytesMax))}... is longer than 255 bytes`);
+  }
   const bytes: number[] = [];
   const starts: number[] = [];
   const cuts: number[] = [];

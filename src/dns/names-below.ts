@@ -5,6 +5,7 @@
 import type { Clock } from '../ports/index.ts';
 import type { Catalog } from './catalog.ts';
 import type { Lookup } from './dispatch.ts';
+import { nameBytesMax } from './name.ts';
 
 /** Names that are not there are asked for often, and a client agent fetches the lists from its servers. */
 const listsKeptMs = 10_000;
@@ -53,7 +54,7 @@ export class NamesBelow {
       const all = await names();
       kept = {
         untilMs: now + listsKeptMs,
-        ends: new Set(all.flatMap((name) => endsOf(name.toLowerCase()))),
+        ends: new Set(all.flatMap((name) => endsOf(name))),
       };
       lists.set(datacenter, kept);
     }
@@ -68,10 +69,11 @@ export class NamesBelow {
   }
 }
 
-/** What stands behind each dot. */
+/** Returns the lower-case suffix after each dot. A name that is too long for DNS cannot be queried and has none. */
 function endsOf(name: string): string[] {
-  return name
-    .split('.')
-    .slice(1)
-    .map((_, i, rest) => rest.slice(i).join('.'));
+  if (name.length > nameBytesMax) return [];
+  const lower = name.toLowerCase();
+  const ends: string[] = [];
+  for (let dot = lower.indexOf('.'); dot >= 0; dot = lower.indexOf('.', dot + 1)) ends.push(lower.slice(dot + 1));
+  return ends;
 }

@@ -176,7 +176,7 @@ export class OwnZone {
   #metaOf(node: Node): readonly ResourceRecord[] {
     let records = this.#metaByNode.get(node);
     if (records === undefined) {
-      records = metaRecords(null, this.#nodeTtl, node.Meta);
+      records = metaRecords(null, this.#nodeTtl, node.Meta, this.#leaveOut);
       this.#metaByNode.set(node, records);
     }
     return records;

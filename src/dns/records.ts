@@ -3,12 +3,16 @@
  * dns-packet writes the rest, with the root in the place of each name.
  */
 import type { DnsOptions } from './dns-options.ts';
+import type { LeaveOut } from './left-out.ts';
 import { classIN, noBytes, recordType, type ResourceRecord } from './message.ts';
+import { clampSeconds } from './message-writer.ts';
 import { DnsFormatError, type Name, parseName } from './name.ts';
 import { recordBody } from './record-data.ts';
 
 /** RFC 1035 §3.3: a character string has one length byte. */
 const textBytesMax = 255;
+/** TXT records of one node: the number of metadata pairs that an agent accepts. So many always fit into a message. */
+const metaRecordsMax = 64;
 
 function record(
   owner: Name | null,
@@ -60,10 +64,8 @@ export function srvRecord(ttl: number, weight: number, port: number, target: Nam
 }
 
 export function soaRecord(domain: string, soa: DnsOptions['soa'], unixSeconds: number): ResourceRecord {
-  const [serial, refresh, retry, expire, minimum] = [unixSeconds, soa.refresh, soa.retry, soa.expire, soa.minTtl].map(
-    (value) => value % 2 ** 32,
-  );
-  const numbers = { serial, refresh, retry, expire, minimum };
+  const [refresh, retry, expire, minimum] = [soa.refresh, soa.retry, soa.expire, soa.minTtl].map(clampSeconds);
+  const numbers = { serial: unixSeconds % 2 ** 32, refresh, retry, expire, minimum };
   const { data } = recordBody({ type: 'SOA', data: { ...numbers, mname: '.', rname: '.' } });
   const names = [parseName(`ns.${domain}`), parseName(`hostmaster.${domain}`)];
   return record(parseName(domain), recordType.SOA, soa.minTtl, noBytes, names, data.subarray(names.length));
@@ -71,23 +73,33 @@ export function soaRecord(domain: string, soa: DnsOptions['soa'], unixSeconds: n
 
 /**
  * Node metadata as TXT records, `key=value` in RFC 1464's quoting; a key `rfc1035-…` gives the value alone.
- * @throws DnsFormatError for a string over 255 bytes: the whole answer fails then, as at the peer.
+ * Pairs that do not fit are omitted, because optional records must not fail a response.
  */
 export function metaRecords(
   owner: Name | null,
   ttl: number,
   meta: Readonly<Record<string, string>> | null,
+  onOmitted: LeaveOut,
 ): ResourceRecord[] {
-  return Object.entries(meta ?? {}).map(([key, value]) => {
-    const text = key.toLowerCase().startsWith('rfc1035-') ? value : `${quoteKey(key)}=${value.replaceAll('`', '``')}`;
-    const bytes = Buffer.from(text, 'utf8');
-    if (bytes.length > textBytesMax) {
-      throw new DnsFormatError(
-        `node metadata ${JSON.stringify(key)} does not fit a TXT string of ${textBytesMax} bytes`,
-      );
-    }
-    return record(owner, recordType.TXT, ttl, recordBody({ type: 'TXT', data: bytes }).data, []);
+  const pairs = Object.entries(meta ?? {});
+  const records = pairs.slice(0, metaRecordsMax).flatMap(([key, value]) => {
+    const data = metaText(key, value);
+    return data === null ? [] : [record(owner, recordType.TXT, ttl, recordBody({ type: 'TXT', data }).data, [])];
   });
+  if (records.length < pairs.length) {
+    const limits = `${metaRecordsMax} TXT strings of ${textBytesMax} bytes`;
+    onOmitted(new DnsFormatError(`${pairs.length - records.length} node metadata pairs do not fit into ${limits}`));
+  }
+  return records;
+}
+
+/** Returns null if the pair is too long for a TXT string. */
+function metaText(key: string, value: string): Buffer | null {
+  // Quoting takes quadratic time in the number of spaces, so it only sees short keys.
+  if (key.length > textBytesMax || value.length > textBytesMax) return null;
+  const text = key.toLowerCase().startsWith('rfc1035-') ? value : `${quoteKey(key)}=${value.replaceAll('`', '``')}`;
+  const bytes = Buffer.from(text, 'utf8');
+  return bytes.length > textBytesMax ? null : bytes;
 }
 
 function quoteKey(key: string): string {

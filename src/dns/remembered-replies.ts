@@ -15,7 +15,9 @@ const repliesPerQuestion = 16;
 const usesMax = 64;
 /** Questions kept at a time; the oldest go first. */
 const questionsMax = 4096;
-/** All replies together (bytes). */
+/** The longest query whose response is cached: the longest name with EDNS cookie, subnet and padding (bytes). */
+const queryBytesMax = 512;
+/** All queries and replies together (bytes). */
 const bytesMax = 16 * 1024 * 1024;
 /** The ID, which each client chooses for itself (bytes). */
 const idBytes = 2;
@@ -71,6 +73,7 @@ export class RememberedReplies {
 
   /** A reply to the question, with its ID. */
   find(question: Buffer): Buffer | undefined {
+    if (question.length > queryBytesMax) return undefined;
     if (this.#byQuestion.size === 0 || this.#editionNow() !== this.#edition) return undefined;
     const found = this.#byQuestion.get(keyOf(question));
     if (found === undefined || found.replies.length < found.wanted) return undefined;
@@ -108,6 +111,7 @@ export class RememberedReplies {
     reply: Buffer,
     made: { readonly since: Moment; readonly hasChoice: boolean; readonly tellsTime: boolean },
   ): void {
+    if (question.length > queryBytesMax) return;
     const { edition, second } = made.since;
     if (edition !== this.#editionNow() || (made.tellsTime && second !== this.#secondNow())) return;
     if (edition !== this.#edition) {
@@ -122,6 +126,7 @@ export class RememberedReplies {
       const wanted = made.hasChoice ? repliesPerQuestion : 1;
       kept = { replies: [], wanted, second: made.tellsTime ? second : null };
       this.#byQuestion.set(key, kept);
+      this.#size += key.length;
     }
     // Several may have been made at the same time.
     if (kept.replies.length >= kept.wanted) return;
@@ -145,7 +150,10 @@ export class RememberedReplies {
   }
 
   #remove(key: string): void {
-    for (const { text } of this.#byQuestion.get(key)?.replies ?? []) this.#size -= text.length;
+    const kept = this.#byQuestion.get(key);
+    if (kept === undefined) return;
+    this.#size -= key.length;
+    for (const { text } of kept.replies) this.#size -= text.length;
     this.#byQuestion.delete(key);
   }
 }

@@ -70,11 +70,12 @@ export class Responder {
 
   /** The reply to `packet`, or null when none is sent. Never rejects. */
   async respond(packet: Buffer, transport: Transport, client: string): Promise<Buffer | null> {
+    let query: Query | undefined;
     try {
       const received = receive(packet);
       if (received.kind === 'ignore') return null;
       if (received.kind === 'reject') return received.reply;
-      const { query } = received;
+      query = received.query;
       const labels = lookupLabels(query.name);
       switch (zoneOf(labels, this.#domains)) {
         case 'own':
@@ -92,7 +93,9 @@ export class Responder {
       }
     } catch (error) {
       this.#logger.warn('failed to respond', { error: String(error) });
-      return null;
+      if (query === undefined) return null;
+      const header = { authoritative: false, recursionAvailable: this.#forwarder.available, edns: query.edns };
+      return this.#write(query, emptyAnswer(responseCode.SERVFAIL), header);
     }
   }
 

@@ -25,7 +25,7 @@ const services = (count: number, meta = false): MutableSections => {
     const target = parseName(`a-long-name-of-a-node-${i}.node.dc1.consul`);
     sections.answer.push(srvRecord(0, 1, i, target));
     sections.additional.push(addressRecord(target, 0, Uint8Array.of(10, 0, i >> 8, i & 0xff)));
-    if (meta) sections.additional.push(...metaRecords(target, 0, { text: 'x'.repeat(200) }));
+    if (meta) sections.additional.push(...metaRecords(target, 0, { text: 'x'.repeat(200) }, () => undefined));
   }
   return sections;
 };
@@ -93,7 +93,7 @@ describe('limits', () => {
       cnameRecord(target, 0, other),
       addressRecord(other, 0, Uint8Array.of(1, 1, 1, 1)),
       addressRecord(other, 0, Uint8Array.of(2, 2, 2, 2)),
-      ...metaRecords(target, 0, { a: 'b' }),
+      ...metaRecords(target, 0, { a: 'b' }, () => undefined),
     ];
     const expected = sections.additional.slice(0, 2);
     expect(limitSections('udp', question(recordType.SRV), sections, { ...plain, udpAnswerLimit: 1 })).toBe(true);

@@ -77,7 +77,7 @@ const records: ResourceRecord[] = [
   cnameRecord(owner, 5, target),
   ptrRecord(null, target),
   soaRecord('consul.', soa, 1_700_000_000),
-  ...metaRecords(target, 5, { a: 'b' }),
+  ...metaRecords(target, 5, { a: 'b' }, () => undefined),
 ];
 
 describe('writing', () => {
@@ -186,12 +186,14 @@ describe('node metadata', () => {
     ['a b', '', 'a b='],
     ['RFC1035-raw', 'just `text', 'just `text'],
   ])('%j = %j is written %j', (key, value, text) => {
-    const [record] = metaRecords(null, 0, { [key]: value });
+    const [record] = metaRecords(null, 0, { [key]: value }, () => undefined);
     expect(Buffer.from(record!.head).toString('latin1')).toBe(String.fromCharCode(text.length) + text);
   });
 
   test('a string of 255 bytes is the longest', () => {
-    expect(metaRecords(null, 0, { k: 'x'.repeat(253) })).toHaveLength(1);
-    expect(() => metaRecords(null, 0, { k: 'x'.repeat(254) })).toThrow('255 bytes');
+    const omitted: string[] = [];
+    const meta = { j: 'x'.repeat(253), k: 'x'.repeat(254) };
+    expect(metaRecords(null, 0, meta, ({ message }) => omitted.push(message))).toHaveLength(1);
+    expect(omitted).toEqual([expect.stringContaining('255 bytes')]);
   });
 });

@@ -134,11 +134,36 @@ describe('reads', () => {
 });
 
 describe('answers', () => {
-  test('of metadata too long for a TXT string are not sent', async () => {
+  test('omit metadata that is too long for a TXT string', async () => {
     const { catalog, ask, lines } = setUp();
-    catalog.register({ Node: 'm', Address: '10.0.0.1', NodeMeta: { k: 'x'.repeat(300) } });
-    expect(await ask('m.node.consul', recordType.TXT)).toBeNull();
-    expect(lines.some((line) => line.startsWith('WARN failed to respond error='))).toBe(true);
+    catalog.register({ Node: 'm', Address: '10.0.0.1', NodeMeta: { k: 'x'.repeat(300), short: 'y' } });
+    expect(await ask('m.node.consul', recordType.TXT)).toMatchObject({ code: 0, answer: { length: 1 } });
+    expect(lines.some((line) => line.startsWith('WARN A record was left out'))).toBe(true);
+  });
+
+  test('contain at most 64 metadata records of a node', async () => {
+    const { catalog, ask } = setUp();
+    const NodeMeta = Object.fromEntries(Array.from({ length: 1000 }, (_, n) => [`k${n}`, 'x'.repeat(200)]));
+    catalog.register({ Node: 'm', Address: '10.0.0.1', NodeMeta });
+    expect(await ask('m.node.consul')).toMatchObject({ code: 0, answer: { length: 1 }, additional: { length: 64 } });
+  });
+
+  test('fit into a datagram although the client announces 65535 bytes', async () => {
+    const { catalog, responder } = setUp();
+    for (let n = 0; n < 4200; n++) catalog.register({ ...web, Node: `n${n}`, Address: `10.0.${n >> 8}.${n & 255}` });
+    const opt = { udpSize: 65_535, data: new Uint8Array(0) };
+    const reply = await responder.respond(query('web.service.consul', recordType.A, opt), 'udp', '127.0.0.1:1');
+    expect(reply!.length).toBeGreaterThan(65_000);
+    expect(reply!.length).toBeLessThanOrEqual(65_507);
+  });
+
+  test('are SERVFAIL after an unexpected error', async () => {
+    const sample = (): never => {
+      throw new Error('unexpected');
+    };
+    const { ask, lines } = setUp({}, { metrics: { count: () => undefined, gauge: () => undefined, sample } });
+    expect(await ask('web.service.consul')).toMatchObject({ code: 2 });
+    expect(lines).toContain('WARN failed to respond error=Error: unexpected');
   });
 
   test('name servers: three at most, none with an odd name', async () => {
@@ -385,8 +410,7 @@ describe('what DNS cannot hold', () => {
     catalog.register({ ...web, NodeMeta: { note: 'm'.repeat(255) } });
     const srv = await ask('web.service.consul', recordType.SRV);
     expect(srv).toMatchObject({ code: 0, answer: { length: 1 }, additional: { length: 1 } });
-    // The node itself answers nothing, as at the peer.
-    expect(await ask('n1.node.consul')).toBeNull();
+    expect(await ask('n1.node.consul')).toMatchObject({ code: 0, answer: { length: 1 }, additional: [] });
   });
 
   test('of nodes: an address, a reverse name and a name server', async () => {
