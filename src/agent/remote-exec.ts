@@ -4,7 +4,7 @@
  * All of it belongs to a session of the one who asked: once that is gone, so is the folder, and nothing can be written
  * any more. Off unless `disable_remote_exec = false`, since it gives a shell to whoever may fire events.
  */
-import { byteStringFromUtf8 } from '../lib/index.ts';
+import { byteStringFromUtf8, trimTrailing } from '../lib/index.ts';
 import { parseGoJson } from '../codec/index.ts';
 import type { NamedCaller, UserEvent } from '../model/index.ts';
 import type { Clock, Logger, ProcessRunner, Timer } from '../ports/index.ts';
@@ -154,7 +154,7 @@ class JobFolder {
 
   constructor(options: RemoteExecOptions, prefix: string, session: string) {
     this.#options = options;
-    this.#folder = `${prefix.replace(/\/+$/, '')}/${session}`;
+    this.#folder = `${trimTrailing(prefix, '/')}/${session}`;
     this.#session = session;
   }
 

@@ -2,7 +2,14 @@
  * User events: short messages to all nodes, or to those that a filter names. Every agent judges for itself whether an
  * event is for it, and remembers the last ones, which is what watchers ask for.
  */
-import { compileGoRegexp, decodeUserEvent, encodeUserEvent, GoRegexpError, UserEventError } from '../codec/index.ts';
+import {
+  compileGoRegexp,
+  decodeUserEvent,
+  encodeUserEvent,
+  GoRegexpBudgetError,
+  GoRegexpError,
+  UserEventError,
+} from '../codec/index.ts';
 import type { UserEventMessage } from '../gossip/index.ts';
 import type { EventDoor } from '../http/index.ts';
 import {
@@ -19,6 +26,9 @@ import { remoteExecEvent } from './remote-exec.ts';
 
 /** Events remembered; the oldest goes. */
 export const userEventsMax = 256;
+
+/** Matching steps for the filters of one event. They are enough for thousands of services. */
+const filterStepsMax = 5_000_000;
 
 export class UserEvents implements EventDoor {
   readonly #nodeName: string;
@@ -77,6 +87,10 @@ export class UserEvents implements EventDoor {
       if (event.Name === remoteExecEvent) this.#onRemoteExec(event);
       else this.#remember(event);
     } catch (error) {
+      if (error instanceof GoRegexpBudgetError) {
+        this.#logger.warn('Ignored an event because matching its filters takes too long', { name });
+        return;
+      }
       if (!(error instanceof UserEventError || error instanceof GoRegexpError)) throw error;
       this.#logger.error('failed to decode event', { name, error });
     }
@@ -91,10 +105,11 @@ export class UserEvents implements EventDoor {
   /** @throws GoRegexpError for a filter that some other agent thought fine. */
   #isForUs({ Version, NodeFilter, ServiceFilter, TagFilter }: UserEvent): boolean {
     if (Version > userEventVersion) return false;
-    if (NodeFilter !== '' && !compileGoRegexp(NodeFilter)(this.#nodeName)) return false;
+    const budget = { steps: filterStepsMax };
+    if (NodeFilter !== '' && !compileGoRegexp(NodeFilter, budget)(this.#nodeName)) return false;
     if (ServiceFilter === '') return true;
-    const isWanted = compileGoRegexp(ServiceFilter);
-    const hasTag = TagFilter === '' ? null : compileGoRegexp(TagFilter);
+    const isWanted = compileGoRegexp(ServiceFilter, budget);
+    const hasTag = TagFilter === '' ? null : compileGoRegexp(TagFilter, budget);
     for (const [id, { Tags }] of this.#services()) {
       if (isWanted(id) && (hasTag === null || (Tags ?? []).some(hasTag))) return true;
     }

@@ -4,6 +4,7 @@
  * holders). The flags of a key say which of the two it is; a key of the other kind is never touched.
  */
 import { parseGoJson } from '../codec/index.ts';
+import { trimTrailing } from '../lib/index.ts';
 import { type Clock, sleep } from '../ports/index.ts';
 import { type AgentClient, type ClientQuery, UnexpectedResponseError } from './agent-client.ts';
 
@@ -57,7 +58,7 @@ interface Read {
 
 /** Key that is the lock itself. */
 export function lockKey(prefix: string): string {
-  return `${prefix.replace(/\/+$/, '')}/.lock`.replace(/^\/+/, '');
+  return `${trimTrailing(prefix, '/')}/.lock`.replace(/^\/+/, '');
 }
 
 /**

@@ -4,6 +4,7 @@
  * an acknowledgement, output, signs of life, the exit code. With the session the folder goes, whatever happens to us.
  */
 import { parseGoJson } from '../codec/index.ts';
+import { trimTrailing } from '../lib/index.ts';
 import { type Clock, sleep } from '../ports/index.ts';
 import { type AgentClient, UnexpectedResponseError } from './agent-client.ts';
 
@@ -47,7 +48,7 @@ export class RemoteExecution {
   private constructor(agent: AgentClient, prefix: string, session: string) {
     this.#agent = agent;
     this.session = session;
-    this.#folder = [prefix.replace(/\/+$/, ''), session].filter((part) => part !== '').join('/');
+    this.#folder = [trimTrailing(prefix, '/'), session].filter((part) => part !== '').join('/');
   }
 
   /**

@@ -85,7 +85,7 @@ function causeOf(text: string, message: string, at: number): string {
   const start = text.lastIndexOf('\n', at - 1) + 1;
   const end = text.indexOf('\n', at);
   const line = text.slice(start, end < 0 ? undefined : end);
-  const template = /(?:^|[:-]\s+)(\{\{.*\}\})\s*$/.exec(line)?.[1];
+  const template = line.trimEnd().endsWith('}}') ? /(?:^|[:-]\s+)(\{\{.*)/s.exec(line.trimEnd())?.[1] : undefined;
   if (template !== undefined) return quoteTemplate(template);
   if (text[at] === '`') return `${message}, ${describeOddCharacter('`')!}`;
   const odd = findOddCharacter(text.slice(0, end < 0 ? undefined : end));

@@ -3,7 +3,7 @@
  * secrets are replaced. `HTTPAllowedOrigins` and `Registrator` are Portolan's own.
  */
 import { formatGoDuration } from '../codec/index.ts';
-import { hostPort } from '../lib/index.ts';
+import { hostPort, redactUrlPasswords } from '../lib/index.ts';
 import { mapping } from '../ports/index.ts';
 import type { Config, GossipConfig } from './config.ts';
 
@@ -256,7 +256,7 @@ function concealed(value: string): string {
 
 /** Without the values of keys that are named like a secret, and without the credentials in join strings. */
 function sanitized(value: unknown): unknown {
-  if (typeof value === 'string') return withoutCredentials(value);
+  if (typeof value === 'string') return redactUrlPasswords(withoutCredentials(value));
   if (Array.isArray(value)) return value.map(sanitized);
   if (typeof value !== 'object' || value === null) return value;
   return Object.fromEntries(
@@ -273,7 +273,7 @@ function sanitized(value: unknown): unknown {
 function withoutCredentials(text: string): string {
   if (!text.includes('provider=')) return text;
   return text.replaceAll(
-    /((?:[\w-]*(?:secret|token|password|access_key)[\w-]*)=)(?:"(?:[^"\\]|\\.)*"|\S+)/g,
+    /(?<![\w-])(?=[\w-]*?(?:secret|token|password|access_key))([\w-]+=)(?:"(?:[^"\\]|\\.)*"|\S+)/g,
     `$1${hidden}`,
   );
 }

@@ -80,7 +80,7 @@ function iniSection(content: string, section: string): Readonly<Record<string, s
   let current = '';
   for (const line of content.split('\n')) {
     const name = /^\s*\[([^\]]*)\]/.exec(line)?.[1];
-    const [, key, value] = /^\s*([^\s=#;]+)\s*=\s*(.*?)\s*$/.exec(line) ?? [];
+    const [, key, value] = /^([^\s=#;]+)\s*=\s*(.*)/.exec(line.trim()) ?? [];
     if (name !== undefined) current = name.trim();
     else if (current === section && key !== undefined) values[key] = value ?? '';
   }

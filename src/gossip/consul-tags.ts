@@ -156,7 +156,7 @@ export function parseConsulServer(member: Member): ConsulServer | null {
 
 /** The `major.minor.patch` of the build that a member says it is, or null. */
 export function consulBuild(tags: Tags): string | null {
-  return /\d+\.\d+\.\d+/.exec(tags['build'] ?? '')?.[0] ?? null;
+  return /(?<!\d)\d+\.\d+\.\d+/.exec(tags['build'] ?? '')?.[0] ?? null;
 }
 
 function integer(text: string): number | null {

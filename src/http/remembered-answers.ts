@@ -36,7 +36,7 @@ const parameters: ReadonlySet<string> = new Set([
 const answersMax = 4096;
 /** Longest answer that is kept: the names of 10,000 services. With longer ones nearly all the cost is writing (bytes). */
 const answerBytesMax = 256 * 1024;
-/** All of them together (bytes). */
+/** All cached requests and responses together (bytes). */
 const bytesMax = 16 * 1024 * 1024;
 
 export type HttpValidity = Pick<Validity, 'ofCluster' | 'ofAgent'>;
@@ -167,7 +167,7 @@ export class RememberedAnswers {
     const { bytes, dateAt, second } = answer;
     this.#remove(question.text);
     this.#byRequest.set(question.text, { kind, edition, settings, metric, bytes, dateAt, second });
-    this.#size += bytes.length;
+    this.#size += question.text.length + bytes.length;
     while (this.#size > bytesMax || this.#byRequest.size > answersMax) {
       const [oldest = ''] = this.#byRequest.keys();
       this.#remove(oldest);
@@ -183,6 +183,6 @@ export class RememberedAnswers {
     const known = this.#byRequest.get(text);
     if (known === undefined) return;
     this.#byRequest.delete(text);
-    this.#size -= known.bytes.length;
+    this.#size -= text.length + known.bytes.length;
   }
 }

@@ -5,6 +5,7 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { trimTrailing } from '../lib/index.ts';
 import { EngineError } from '../ports/index.ts';
 import { type ChosenContext, chosenContext, dockerConfigDir, readContext, readOptional } from './docker-context.ts';
 
@@ -104,7 +105,7 @@ function endpointAt(given: string, tlsOf: (scheme: string) => EngineTls | undefi
     url: match[0],
     host: parsed.hostname.replace(/^\[|\]$/g, ''),
     port: parsed.port === '' ? (tls === undefined ? portPlain : portTls) : Number(parsed.port),
-    basePath: parsed.pathname.replace(/\/+$/, ''),
+    basePath: trimTrailing(parsed.pathname, '/'),
     tls,
   };
 }

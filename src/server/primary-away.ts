@@ -4,7 +4,7 @@ import { callEnd, refusalText } from '../rpc/index.ts';
 import { wasSentToNobody } from './forwarding.ts';
 
 /** Which of several servers was tried is chance, and no part of the reason. */
-const unreachable = /dial tcp \S+:(\d+): (.+)$/;
+const unreachable = /dial tcp \S+:(\d+): (.+)/;
 
 /** Why the servers of a datacenter cannot be reached; undefined when `error` is about something else. */
 export function unreachableReason(error: unknown, datacenter: string): string | undefined {

@@ -11,6 +11,10 @@ import { type Clock, inTurns, selecting } from '../ports/index.ts';
 const selectionsMax = 32;
 /** Compiled filter expressions kept per kind of record; at more, they are dropped and compiled again. */
 const filtersMax = 256;
+/** Longer keys and expressions are not cached, so that the two counts above also bound memory (characters). */
+const cachedKeyLengthMax = 1024;
+/** A counted repetition, which can be written with an escape, compiles to a program far larger than its text. */
+const mayExpand = /[{\\]/;
 
 type Selected<T> = readonly T[] | Promise<readonly T[]>;
 
@@ -23,6 +27,7 @@ const filters = new WeakMap<FilterFields, Map<string, Filter>>();
  */
 export function select<T>(clock: Clock, rows: readonly T[], key: string, keep: (row: T) => boolean): Selected<T> {
   if (key === '') return rows;
+  if (key.length > cachedKeyLengthMax) return inTurns(clock, selecting(rows, keep));
   let known = selections.get(rows);
   if (known === undefined) selections.set(rows, (known = new Map()));
   const found = known.get(key);
@@ -56,6 +61,7 @@ export function filterOf(expression: string | undefined, fields: FilterFields): 
   const filter = Object.assign((record: object) => orRefused(() => compiled(record)), {
     renew: () => compiled.renew(),
   });
+  if (expression.length > cachedKeyLengthMax || mayExpand.test(expression)) return filter;
   if (known.size >= filtersMax) known.clear();
   known.set(expression, filter);
   return filter;

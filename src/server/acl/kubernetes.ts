@@ -4,6 +4,7 @@
  */
 import { X509Certificate } from 'node:crypto';
 import { GoJsonError, parseGoJson } from '../../codec/index.ts';
+import { trimTrailing } from '../../lib/index.ts';
 import { CallError } from '../../model/index.ts';
 import type { Clock, HttpClient } from '../../ports/index.ts';
 import { invalidMethod } from './jwt-settings.ts';
@@ -68,7 +69,7 @@ function readSettings(config: Readonly<Record<string, unknown>>): KubernetesSett
     if (typeof value === 'string' && value !== '') return value;
     throw invalidMethod(`Config.${name} is required`);
   };
-  const host = setting('Host').replace(/\/+$/, '');
+  const host = trimTrailing(setting('Host'), '/');
   const ca = setting('CACert');
   try {
     void new X509Certificate(ca);

@@ -2,6 +2,7 @@
  * The rights of tokens as a client agent learns them: by asking servers for the token, its roles and its policies, and
  * remembering each for a while. What to do when no server answers is the operator's choice (`acl.down_policy`).
  */
+import { boundedKey } from '../../lib/index.ts';
 import { type ACLPolicy, type ACLRole, type ACLToken, anonymousTokenSecret, CallError } from '../../model/index.ts';
 import type { Clock, Logger } from '../../ports/index.ts';
 import type { ServersCaller } from '../cluster.ts';
@@ -68,17 +69,17 @@ class Remembered<T> {
 
   /** However old; undefined = never seen. */
   get(key: string): T | null | undefined {
-    return this.#entries.get(key)?.value;
+    return this.#entries.get(boundedKey(key))?.value;
   }
 
   isFresh(key: string): boolean {
-    const entry = this.#entries.get(key);
+    const entry = this.#entries.get(boundedKey(key));
     return entry !== undefined && this.#clock.monotonicMs() - entry.atMs < this.#ttlMs;
   }
 
   put(key: string, value: T | null): void {
-    this.#entries.delete(key);
-    this.#entries.set(key, { value, atMs: this.#clock.monotonicMs() });
+    this.#entries.delete(boundedKey(key));
+    this.#entries.set(boundedKey(key), { value, atMs: this.#clock.monotonicMs() });
     if (this.#entries.size <= rememberedMax) return;
     for (const oldest of this.#entries.keys()) {
       this.#entries.delete(oldest);
@@ -87,7 +88,7 @@ class Remembered<T> {
   }
 
   forget(key: string): void {
-    this.#entries.delete(key);
+    this.#entries.delete(boundedKey(key));
   }
 }
 

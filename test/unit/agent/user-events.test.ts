@@ -9,6 +9,7 @@ import { service } from '../state/helpers.ts';
 const index = { CreateIndex: 0, ModifyIndex: 0 };
 const services = new Map<string, NodeService>([
   ['web-1', { ...service({ Service: 'web', Tags: ['blue', 'v1'] }), ...index }],
+  ['long', { ...service({ Service: 'long', Tags: [`${'a'.repeat(60_000)}b`] }), ...index }],
   ['db', { ...service({ Service: 'db' }), ...index }],
 ]);
 const silent = { trace() {}, debug() {}, info() {}, warn() {}, error() {}, named: () => silent };
@@ -33,6 +34,13 @@ beforeEach(async () => {
 const target = { Datacenter: 'dc1' };
 const none = { Name: 'deploy', Payload: null, NodeFilter: '', ServiceFilter: '', TagFilter: '' };
 const fire = (given: Partial<UserEvent> = {}): Promise<UserEvent> => events.fire({ ...none, ...given }, target);
+
+test('an event is ignored when matching its filters exceeds the step budget', async () => {
+  await fire({ ServiceFilter: 'long', TagFilter: 'a{1000}b' });
+  expect(events.events).toHaveLength(0);
+  await fire({ ServiceFilter: 'long', TagFilter: 'ab' });
+  expect(events.events).toHaveLength(1);
+});
 
 test('an event comes back with a time that grows', async () => {
   const first = await fire({ Payload: Buffer.from('v1') });

@@ -228,3 +228,18 @@ test('no more than a few thousand answers are kept', () => {
   }
   expect([0, 1, 4096].map((name) => answers.find(bytesOf(name)) !== undefined)).toEqual([false, true, true]);
 });
+
+test('the size limit of the cache includes the requests', () => {
+  const logger = { ...silentLogger, wants: () => false };
+  const answers = new RememberedAnswers({ validity, clock: harness.clock, logger, options: () => settings });
+  const bytesOf = (name: number): Buffer => Buffer.from(questionOf(`/v1/kv/${name}/${'x'.repeat(3900)}`));
+  const edition = validity.ofCluster(false)!;
+  // The responses alone take about 8 MiB.
+  for (let name = 0; name < 4000; name++) {
+    const bytes = bytesOf(name);
+    const question = { bytes, text: bytes.toString('latin1'), waitedMs: 0, isLeft: false };
+    const answer = wholeAnswer(200, ['Content-Length', '2000'], Buffer.alloc(2000), 0)!;
+    answers.keep({ question, kind: 'cluster', edition, settings, index: 0, waitMs: 0 }, answer, []);
+  }
+  expect([0, 3999].map((name) => answers.find(bytesOf(name)) !== undefined)).toEqual([false, true]);
+});

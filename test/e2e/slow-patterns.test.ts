@@ -1,0 +1,25 @@
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { TestAgent } from '../helpers/test-agent.ts';
+
+const token = 'management-token';
+let agent: TestAgent;
+
+beforeAll(async () => {
+  const acl = { enabled: true, default_policy: 'allow', tokens: { master: token } };
+  agent = await TestAgent.start({ mode: 'dev', config: { acl }, nodeArgs: ['--max-old-space-size=96'] });
+});
+afterAll(() => agent?.close());
+
+// Quadratic matching of this input takes minutes and exceeds the test timeout.
+test('a Kubernetes host with many slashes is rejected promptly', async () => {
+  const method = { Name: 'k', Type: 'kubernetes', Config: { Host: `${'/'.repeat(900_000)}x`, CACert: 'none' } };
+  expect((await agent.put('/v1/acl/auth-method', method, token)).text).toContain('kubernetes ca cert');
+});
+
+test('filters that compile to large programs are not cached', async () => {
+  const terms = Array.from({ length: 35 }, () => 'Node matches "[a-z]{999}"').join(' or ');
+  for (let n = 0; n < 100; n++) {
+    const filter = encodeURIComponent(`Node == "${n}" or ${terms}`);
+    expect((await agent.get(`/v1/catalog/nodes?filter=${filter}`)).status).toBe(200);
+  }
+});
