@@ -31,12 +31,12 @@ export type RaftEvent =
   /** A write is on the disk. */
   | { readonly kind: 'persisted'; readonly sequence: number }
   | { readonly kind: 'request'; readonly replyId: number; readonly message: RaftRequest }
-  /** @property sentIndex index of the snapshot that was sent, after `installSnapshot`. */
+  /** @property sentIndex index of the snapshot or of the last entry that was sent. */
   | {
       readonly kind: 'response';
       readonly requestId: number;
       readonly message: RaftResponse;
-      readonly sentIndex?: number;
+      readonly sentIndex?: number | undefined;
     }
   /** @property unsupported the peer does not know this kind of request. */
   | { readonly kind: 'failed'; readonly requestId: number; readonly unsupported?: boolean }

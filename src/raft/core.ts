@@ -721,7 +721,8 @@ export class RaftCore {
     } else if (message.rpc === 'appendEntries' && pending.kind === 'append') {
       follower.inFlight--;
       const { Success, LastLog, NoRetryBackoff } = message.response;
-      if (Success) follower.accepted(pending.through);
+      // After a request that was cut short, the follower rejects the next one, which resets the next index.
+      if (Success) follower.accepted(sentIndex ?? pending.through);
       else follower.rejected(pending.prevIndex, LastLog, NoRetryBackoff, this.#nowMs);
       this.#updateCommit(leadership);
     } else if (message.rpc === 'installSnapshot' && pending.kind === 'snapshot') {

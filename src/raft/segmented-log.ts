@@ -79,6 +79,8 @@ export class SegmentedLog implements LogStore {
   #firstIndex: number;
   #lastIndex: number;
   #durableIndex: number;
+  /** Where the queued truncations and resets begin. From there on the disk still holds entries that were replaced. */
+  readonly #queuedCuts: number[] = [];
   #queue: Operation[] = [];
   #working = false;
   #failure: Error | undefined;
@@ -161,7 +163,7 @@ export class SegmentedLog implements LogStore {
       this.#cache.length = index - this.#cacheFirst;
     }
     this.#cacheBytes = this.#cache.reduce((sum, entry) => sum + entryBytes(entry), 0);
-    return this.#change(() => this.#truncateOnDisk(index));
+    return this.#cut(index, () => this.#truncateOnDisk(index));
   }
 
   compactThrough(index: number): Promise<void> {
@@ -174,7 +176,7 @@ export class SegmentedLog implements LogStore {
     this.#cacheFirst = nextIndex;
     this.#cache = [];
     this.#cacheBytes = 0;
-    return this.#change(async () => {
+    return this.#cut(nextIndex, async () => {
       await this.#file.close();
       // Oldest first, so that a crash leaves a log without holes.
       for (const segment of this.#segments) await this.#disk.remove(segment.path);
@@ -214,6 +216,15 @@ export class SegmentedLog implements LogStore {
 
   #change(run: () => Promise<void>): Promise<void> {
     return this.#enqueue({ kind: 'change', run });
+  }
+
+  /** Queues a change that replaces the entries from `index` on. */
+  #cut(index: number, run: () => Promise<void>): Promise<void> {
+    this.#queuedCuts.push(index);
+    return this.#change(async () => {
+      await run();
+      this.#queuedCuts.shift();
+    });
   }
 
   #enqueue(operation: Append | Change): Promise<void> {
@@ -349,7 +360,8 @@ export class SegmentedLog implements LogStore {
     // Down to half, so that this is done now and then, not for every entry; only what is on the disk may go.
     const isOverHalf = (): boolean =>
       this.#cacheBytes > this.#cacheBytesMax / 2 || this.#cache.length - dropped > cacheEntriesMax / 2;
-    while (isOverHalf() && this.#cacheFirst + dropped <= this.#durableIndex) {
+    const lastOnDisk = this.#queuedCuts.reduce((last, index) => Math.min(last, index - 1), this.#durableIndex);
+    while (isOverHalf() && this.#cacheFirst + dropped <= lastOnDisk) {
       this.#cacheBytes -= entryBytes(this.#cache[dropped]!);
       dropped++;
     }

@@ -5,10 +5,16 @@
 import type { Logger } from '../ports/index.ts';
 import type { Outgoing, RaftEvent } from './actions.ts';
 import { encodeConfiguration, encodePeers } from './configuration.ts';
-import type { LogEntry } from './log-entry.ts';
+import { entryBytes, type LogEntry } from './log-entry.ts';
 import { type InstallSnapshotRequest, protocolVersion, type RaftRequest } from './messages.ts';
 import type { LogStore, SnapshotStore } from './stores.ts';
 import { type RaftPeer, type RaftTransport, UnsupportedRequest } from './transport.ts';
+
+/**
+ * The entries of one request, in bytes. A follower refuses requests above 64 MiB, so it could never catch up with a run
+ * of large entries that were all sent together.
+ */
+const entriesBytesMax = 48 * 1024 * 1024;
 
 export interface SenderOptions {
   /** `ip:port` of this server, as the others know it. */
@@ -42,7 +48,7 @@ export class Sender {
       const sent = before.then(async () => {
         try {
           const entries = await this.#readEntries(message.prev.index + 1, message.through);
-          this.#call(requestId, to, this.#appendRequest(message, entries), failed);
+          this.#call(requestId, to, this.#appendRequest(message, entries), failed, entries.at(-1)?.Index);
         } catch (error) {
           failed(error);
         }
@@ -90,22 +96,32 @@ export class Sender {
     };
   }
 
+  /** Reads at least one entry, and stops early at {@link entriesBytesMax}. */
   async #readEntries(from: number, through: number): Promise<readonly LogEntry[]> {
     const { log } = this.#options;
     const all: LogEntry[] = [];
-    for (let index = from; index <= through;) {
-      const entries = await log.read(index, through, Number.POSITIVE_INFINITY);
-      all.push(...entries);
-      index += entries.length;
+    let bytes = 0;
+    while (from + all.length <= through) {
+      for (const entry of await log.read(from + all.length, through, entriesBytesMax - bytes)) {
+        bytes += entryBytes(entry);
+        if (all.length > 0 && bytes > entriesBytesMax) return all;
+        all.push(entry);
+      }
     }
     return all;
   }
 
-  #call(requestId: number, to: RaftPeer, request: RaftRequest, failed: (error: unknown) => void): void {
+  #call(
+    requestId: number,
+    to: RaftPeer,
+    request: RaftRequest,
+    failed: (error: unknown) => void,
+    sentIndex?: number,
+  ): void {
     if (this.#isStopped) return;
     this.#options.transport
       .call(to, request)
-      .then((message) => this.#options.tell({ kind: 'response', requestId, message }), failed);
+      .then((message) => this.#options.tell({ kind: 'response', requestId, message, sentIndex }), failed);
   }
 
   async #sendSnapshot(requestId: number, to: RaftPeer, term: number): Promise<void> {

@@ -369,3 +369,15 @@ test('a disk that fails stops the log: nothing more is promised', async () => {
   full = false;
   await expect(log.append(entries(4, 4))).rejects.toThrow('ENOSPC');
 });
+
+test.each(['truncateFrom', 'reset'] as const)('a read never returns entries that a queued %s removes', async (cut) => {
+  const log = await open(realDisk());
+  await log.append(entries(1, 10));
+  const first = log.append(entries(11, 30));
+  const queued = [log.append(entries(31, 50)), log[cut](15), log.append(entries(15, 600, 2))];
+  await first;
+  expect(texts(await log.read(15, 16, Infinity))).toEqual(texts(entries(15, 16, 2)));
+  await Promise.all(queued);
+  expect(texts(await all(log)).slice(-586)).toEqual(texts(entries(15, 600, 2)));
+  await log.close();
+});
