@@ -58,7 +58,8 @@ export class Intents {
   merge(statusTimes: Readonly<Record<string, number>>, leftMembers: readonly string[]): void {
     const left = new Set(leftMembers);
     for (const node of left) {
-      this.#take({ type: 'leave', node, lTime: lamportNext(statusTimes[node] ?? 0), prune: false });
+      const lTime = Object.hasOwn(statusTimes, node) ? statusTimes[node]! : 0;
+      this.#take({ type: 'leave', node, lTime: lamportNext(lTime), prune: false });
     }
     for (const [node, lTime] of Object.entries(statusTimes)) {
       if (!left.has(node)) this.#take({ type: 'join', node, lTime, prune: false });

@@ -233,7 +233,8 @@ export class Queries {
         return decodeShape(nodesFilter, body).includes(this.#self);
       case filterType.tag: {
         const { Tag, Expr } = decodeShape(tagFilter, body);
-        return compileGoRegexp(Expr)(this.#tags()[Tag] ?? '');
+        const tags = this.#tags();
+        return compileGoRegexp(Expr)(Object.hasOwn(tags, Tag) ? tags[Tag]! : '');
       }
       default:
         this.#logger.warn('serf: query has a filter of unknown type', { type: filter[0] });

@@ -48,7 +48,8 @@ export async function summarizeServices(
   await visitInTurns(clock, dump, ({ Node, Service, Checks = [], GatewayService: link }) => {
     if (link !== undefined && !linked.has(link)) {
       linked.add(link);
-      summaryOf(link.Service.Name).addresses.push(...addressesOf(link, ingressName));
+      const { addresses } = summaryOf(link.Service.Name);
+      for (const address of addressesOf(link, ingressName)) addresses.push(address);
     }
     if (Node === undefined || Service === undefined) return;
     const summary = summaryOf(Service.Service);
