@@ -10,11 +10,12 @@ import {
   type NodeService,
   nodeServiceFilterFields,
   type QueryMeta,
+  type QueryOptions,
   serviceNodeFilterFields,
   type TagsByService,
 } from '../model/index.ts';
 import { inTurns } from '../ports/index.ts';
-import { meshNodes } from '../state/index.ts';
+import { type Answer, meshNodes } from '../state/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from './endpoint.ts';
 import { sortNear } from './near.ts';
 import { validatedRegister } from './register-validation.ts';
@@ -152,6 +153,13 @@ function listHandlers(
 function nodeHandlers(endpoint: Endpoint): Handlers<'Catalog.NodeServices' | 'Catalog.NodeServiceList'> {
   const { store, queries, clock } = endpoint;
 
+  /**
+   * An unknown node has the index 1. A client that blocks on a higher index has seen the node, so it gets the index of the
+   * catalog, which the deletion has raised.
+   */
+  const metaOf = ({ MinQueryIndex = 0 }: QueryOptions, { index, result }: Answer<unknown>): QueryMeta =>
+    queryMeta(endpoint, result === null && MinQueryIndex > index ? store.dumpIndex() : index);
+
   /** A node and the list of its services, without those that the request's filter leaves out; null when it is unknown. */
   const listed = async (
     request: CallRequest<'Catalog.NodeServiceList'>,
@@ -161,8 +169,8 @@ function nodeHandlers(endpoint: Endpoint): Handlers<'Catalog.NodeServices' | 'Ca
     const { found, ...meta } = await queries.run(
       request,
       (watch) => {
-        const { index, result } = store.nodeServiceList(request.Node, watch);
-        return { ...queryMeta(endpoint, index), found: result };
+        const read = store.nodeServiceList(request.Node, watch);
+        return { ...metaOf(request, read), found: read.result };
       },
       signal,
       { read: 'servicesOfNode', name: request.Node },
@@ -184,9 +192,9 @@ function nodeHandlers(endpoint: Endpoint): Handlers<'Catalog.NodeServices' | 'Ca
       return await queries.run(
         request,
         (watch) => {
-          const { index, result } = store.nodeServices(request.Node, watch);
-          const NodeServices = result && { Node: result.node, Services: result.map };
-          return { ...queryMeta(endpoint, index), NodeServices };
+          const read = store.nodeServices(request.Node, watch);
+          const NodeServices = read.result && { Node: read.result.node, Services: read.result.map };
+          return { ...metaOf(request, read), NodeServices };
         },
         signal,
       );

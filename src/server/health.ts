@@ -40,7 +40,8 @@ export function healthHandlers(
       request,
       (watch) => {
         const { index, result } = read(watch);
-        return { ...queryMeta(endpoint, index), checks: result, nodes: pairs && store.nodes().result };
+        const all = pairs && store.nodes(watch);
+        return { ...queryMeta(endpoint, Math.max(index, all?.index ?? 0)), checks: result, nodes: all?.result };
       },
       signal,
       need,

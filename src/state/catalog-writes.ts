@@ -46,12 +46,8 @@ export function deleteNode(tables: CatalogTables, tx: Transaction, entry: NodeEn
   endSessionsOfNode(tables, tx, node.Node);
 }
 
-export function writeService(
-  { catalog, rows }: CatalogTables,
-  tx: Transaction,
-  nodeName: string,
-  service: NodeService,
-): void {
+export function writeService(tables: CatalogTables, tx: Transaction, nodeName: string, service: NodeService): void {
+  const { catalog, rows } = tables;
   const entry = catalog.node(nodeName)!;
   const before = entry.services.get(service.ID.toLowerCase());
   catalog.putService(entry, service);
@@ -62,7 +58,12 @@ export function writeService(
   rows.move(tx, 'services');
   moveService(rows, tx, service);
   // An instance that changed its name or destination leaves another answer: who watches that one must see it.
-  if (before !== undefined) touchService(tx, before.service);
+  if (before !== undefined) {
+    const former = before.service;
+    if (former.Service.toLowerCase() !== service.Service.toLowerCase()) moveFormerName(tables, tx, former);
+    if (connectTargetOf(former) !== connectTargetOf(service)) moveFormerTarget(tables, tx, former);
+    touchService(tx, former);
+  }
   touchInstance(tx, entry, service);
 }
 
@@ -78,13 +79,30 @@ export function deleteService(tables: CatalogTables, tx: Transaction, instance: 
   rows.move(tx, 'checks');
   rows.move(tx, 'services');
   rows.move(tx, kindRow(service.Kind));
+  moveFormerName(tables, tx, service);
+  moveFormerTarget(tables, tx, service);
+  touchInstance(tx, entry, service);
+}
+
+/** Raises the index of a service name that has lost an instance. */
+function moveFormerName({ catalog, rows }: CatalogTables, tx: Transaction, service: NodeService): void {
   if (catalog.service(service.Service) === undefined) {
     rows.delete(tx, serviceRow(service.Service));
     rows.move(tx, serviceLastExtinction);
   } else {
     rows.move(tx, serviceRow(service.Service));
   }
-  touchInstance(tx, entry, service);
+}
+
+/**
+ * Raises the index of a Connect target that has lost an instance. That index is the highest row of the remaining
+ * instances, so moving one of them is enough.
+ */
+function moveFormerTarget({ catalog, rows }: CatalogTables, tx: Transaction, service: NodeService): void {
+  const target = connectTargetOf(service);
+  if (target === undefined) return;
+  const [remaining] = catalog.connect(target)?.instances.eachValue() ?? [];
+  rows.move(tx, remaining === undefined ? serviceLastExtinction : serviceRow(remaining.service.Service));
 }
 
 /** Writes the check. What becomes of sessions bound to a critical one is the command's business. */
@@ -99,6 +117,7 @@ export function writeCheck({ catalog, rows }: CatalogTables, tx: Transaction, ch
   });
   rows.move(tx, 'checks');
   moveServicesOfCheck(rows, tx, entry, check);
+  if (before !== undefined && before.ServiceID !== check.ServiceID) moveServicesOfCheck(rows, tx, entry, before);
   if (before !== undefined) touchCheck(tx, entry, before);
   touchCheck(tx, entry, check);
 }

@@ -133,6 +133,10 @@ export class KvTable {
     tx.onRollback(() => this.#tombstones.set(tombstone.Key, tombstone));
   }
 
+  forgetUnder(tx: Transaction, prefix: ByteString): void {
+    for (const tombstone of this.#tombstones.under(prefix).values()) this.forget(tx, tombstone);
+  }
+
   /** All entries by key, one by one: millions take their time. The table must not be changed meanwhile; a copy is not. */
   *entries(): Generator<DirEntry> {
     for (const [entry] of this.#entries.eachValue()) yield entry;

@@ -143,6 +143,8 @@ export function deleteTree({ kv, rows }: KvTables, tx: Transaction, prefix: Byte
   });
   if (keys.length === 0) return;
   for (const key of keys) kv.remove(rows, tx, key);
+  // An older tombstone would hide the deletion from a longer prefix. Without one, that prefix has the table's index.
+  for (const longer of new Set(keys.map((key) => key.slice(0, prefix.length + 1)))) kv.forgetUnder(tx, longer);
   if (prefix !== '') kv.bury(rows, tx, prefix);
 }
 
