@@ -15,6 +15,7 @@ const primaryAddress = '127.0.0.106';
 const serverAddress = '127.0.0.107';
 const clientAddress = '127.0.0.108';
 const portolan = resolve(import.meta.dirname, '../../dist/portolan.js');
+const managementToken = '5f0c9c1e-7d3b-4a53-9d0e-1c2b3a4d5e6f';
 const encrypt = 'pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=';
 
 describeWith('auto_encrypt', { consul: realConsul() }, ({ consul }) => {
@@ -54,26 +55,49 @@ describeWith('auto_encrypt', { consul: realConsul() }, ({ consul }) => {
     ['real', 'ours'],
     ['ours', 'ours'],
   ] as const)(
-    'a client (%s) of a server (%s)',
+    'a client (%s) with a node token gets its certificate through a follower (%s)',
     async (client, server) => {
+      const acl = { enabled: true, default_policy: 'deny' };
       const servers = start(server, {
         cert_file: join(directory, 'dc1-server-consul-0.pem'),
         key_file: join(directory, 'dc1-server-consul-0-key.pem'),
         verify_incoming_rpc: true,
-        connect: { enabled: true },
         auto_encrypt: { allow_tls: true },
+        acl: { ...acl, tokens: { master: managementToken } },
       });
-      await servers.startServers([serverAddress]);
+      await servers.startServers([primaryAddress, serverAddress]);
+      const leader = await servers.leader();
+      const follower = servers.members.find((member) => member !== leader)!;
+      const headers = { 'X-Consul-Token': managementToken };
+      // Consul accepts new tokens only after it has left its legacy ACL mode.
+      const agent = await waitUntil('a node token', async () => {
+        const body = JSON.stringify({ NodeIdentities: [{ NodeName: 'client', Datacenter: 'dc1' }] });
+        const response = await fetch(`${leader.http}/v1/acl/token`, { method: 'PUT', headers, body });
+        return response.ok && ((await response.json()) as { SecretID: string }).SecretID;
+      });
       const clients = start(client, {
         auto_encrypt: { tls: true },
-        retry_join: [`${serverAddress}:${ports.serfLan}`],
+        retry_join: [`${follower.address}:${ports.serfLan}`],
       });
-      const { http, program } = await clients.startClient('client', clientAddress);
+
+      const refused = clients.start('no-token', clientAddress, { acl }).program;
+      await waitUntil(
+        () => `a refusal: ${refused.log.slice(-4_000)}`,
+        () => refused.log.includes('Permission denied'),
+      );
+      await refused.kill();
+
+      const { http, program } = await clients.startClient('client', clientAddress, {
+        acl: { ...acl, tokens: { agent } },
+      });
       // The server takes no connection without a certificate of its authority.
-      expect((await fetch(`${http}/v1/kv/key`, { method: 'PUT', body: 'value' })).status).toBe(200);
+      await waitUntil(
+        () => `a write through the client: ${program.log.slice(-4_000)}`,
+        async () => (await fetch(`${http}/v1/kv/key`, { method: 'PUT', headers, body: 'value' })).ok,
+      );
       await waitUntil(
         () => `the client to be in the catalog: ${program.log.slice(-4_000)}`,
-        async () => (await (await fetch(`${http}/v1/catalog/nodes`)).text()).includes('"Node":"client"'),
+        async () => (await (await fetch(`${http}/v1/catalog/nodes`, { headers })).text()).includes('"Node":"client"'),
       );
       const [root] = ((await (await fetch(`${http}/v1/connect/ca/roots`)).json()) as { Roots: { RootCert: string }[] })
         .Roots;
@@ -109,6 +133,28 @@ describeWith('auto_encrypt', { consul: realConsul() }, ({ consul }) => {
       // The server knows the root, and the certificate comes with what leads to it.
       expect((await fetch(`${http}/v1/kv/key`, { method: 'PUT', body: 'value' })).status).toBe(200);
       expect((await fetch(`${http}/v1/kv/key?dc=dc1`, { method: 'PUT', body: 'value' })).status).toBe(200);
+    },
+    120_000,
+  );
+
+  test.each([
+    ['ours', 'real'],
+    ['real', 'ours'],
+  ] as const)(
+    'a leader (%s) replicates to a follower (%s) with verify_server_hostname',
+    async (leader, follower) => {
+      const settings = {
+        cert_file: join(directory, 'dc1-server-consul-0.pem'),
+        key_file: join(directory, 'dc1-server-consul-0-key.pem'),
+        auto_encrypt: { allow_tls: true },
+      };
+      await start(leader, settings).startServers([primaryAddress]);
+      const followers = start(follower, settings);
+      // A server learns the leader's address only through Raft.
+      await followers.ready(followers.start('follower', serverAddress, { server: true }, [primaryAddress]));
+      const clients = start(leader, { auto_encrypt: { tls: true }, retry_join: [`${serverAddress}:${ports.serfLan}`] });
+      const { http } = await clients.startClient('client', clientAddress);
+      expect((await fetch(`${http}/v1/kv/key`, { method: 'PUT', body: 'value' })).status).toBe(200);
     },
     120_000,
   );

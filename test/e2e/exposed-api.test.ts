@@ -1,0 +1,16 @@
+// The agent warns at start when anyone on the network can use its API.
+import { expect, onTestFinished, test } from 'vitest';
+import { TestAgent } from '../helpers/test-agent.ts';
+import { waitUntil } from '../helpers/wait.ts';
+
+test.each([
+  [true, { client_addr: '0.0.0.0' }],
+  [true, { addresses: { http: '0.0.0.0' }, acl: { enabled: true, default_policy: 'allow' } }],
+  [false, { client_addr: '0.0.0.0', acl: { enabled: true, default_policy: 'deny' } }],
+  [false, { addresses: { dns: '0.0.0.0' } }],
+])('the warning is %s for %j', async (warns, config) => {
+  const agent = await TestAgent.start({ mode: 'dev', config });
+  onTestFinished(() => agent.close());
+  await waitUntil('the end of the start', () => agent.log.includes('agent running!'));
+  expect(/WARN.*the HTTP API listens beyond loopback.*0\.0\.0\.0:\d+/.test(agent.log)).toBe(warns);
+});
