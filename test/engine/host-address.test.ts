@@ -73,7 +73,7 @@ describe.skipIf(skip)('an agent in a bridged container', () => {
     const log = await logOf('agent');
     // In the banner, or later when the engine was too busy to answer at once.
     expect(log).toMatch(new RegExp(`${web.Address}.*gateway of network shop_default`));
-    expect(log).not.toContain('[WARN]');
+    expect(log.match(/\[WARN\].*/g)).toEqual([expect.stringContaining('the HTTP API listens beyond loopback')]);
   });
 
   test('on the host, -bind decides for gossip, catalog, services and banner alike', async () => {

@@ -16,6 +16,8 @@ const hardened = ['--read-only', '--cap-drop', 'ALL', '--security-opt', 'no-new-
 const quickHealth = ['--health-interval', '500ms'];
 /** After so long `docker stop` kills (s): an exit code of 0 says that the agent needed less. */
 const stopLimitS = '2';
+/** The only warning that `-client 0.0.0.0` without ACLs may cause. */
+const exposedApiWarning: unknown = expect.stringContaining('the HTTP API listens beyond loopback');
 
 interface Self {
   readonly Config: { readonly Datacenter: string; readonly NodeName: string; readonly NodeID: string };
@@ -90,7 +92,7 @@ describe.skipIf(skip)('the image', () => {
     await expect(inside('hardened', 'touch', '/usr/local/lib/portolan/x')).rejects.toThrow('Read-only file system');
     const said = await log('hardened');
     expect(said).toContain('watching the engine');
-    expect(said).not.toContain('[WARN]');
+    expect(said.match(/\[WARN\].*/g)).toEqual([exposedApiWarning]);
   });
 
   test('its init reaps what outlives its parent', async () => {
@@ -118,7 +120,7 @@ describe.skipIf(skip)('the image', () => {
       return found.length === 1 && found;
     });
     expect(entry).toMatchObject({ ServiceAddress: engine.hostAddress, ServicePort: 8080 });
-    expect(await log('bridge')).not.toContain('[WARN]');
+    expect((await log('bridge')).match(/\[WARN\].*/g)).toEqual([exposedApiWarning]);
     const { Config: before } = await api<Self>('bridge', '/v1/agent/self');
 
     await engine.docker('stop', '-t', stopLimitS, 'bridge');
@@ -132,6 +134,32 @@ describe.skipIf(skip)('the image', () => {
     const { Config: after } = await api<Self>('bridge', '/v1/agent/self');
     expect(after.NodeID).toBe(before.NodeID);
     await engine.docker('rm', '-fv', 'bridge', 'web');
+  });
+
+  test('two containers cannot use one volume at the same time', async () => {
+    const server = [
+      ...hardened,
+      ...quickHealth,
+      '-v',
+      'shared:/portolan/data',
+      'portolan',
+      'agent',
+      '-server',
+      '-bootstrap',
+    ];
+    await engine.run('--name', 'first', ...server);
+    await healthy('first');
+    await inside('first', 'portolan', 'kv', 'put', 'key', 'value');
+    await engine.docker('pause', 'first');
+    await engine.run('--name', 'second', ...server);
+    expect(await engine.docker('wait', 'second')).toBe('1');
+    await says('second', 'data_dir "/portolan/data" is in use by another agent');
+
+    await engine.docker('rm', '-f', 'first');
+    await engine.docker('start', 'second');
+    await healthy('second');
+    expect(await inside('second', 'portolan', 'kv', 'get', 'key')).toBe('value');
+    await engine.docker('rm', '-fv', 'second');
   });
 
   test("the README's line keeps keys, ACLs and services over a restart", async () => {
