@@ -242,8 +242,8 @@ export class Membership {
   #scheduleFlood(): void {
     if (this.wan === undefined) return;
     this.#flood = this.#clock.after(floodIntervalMs, () => {
-      this.#floodSoon();
       this.#scheduleFlood();
+      this.#floodSoon();
     });
   }
 

@@ -97,8 +97,8 @@ export class Snapshot {
 
   start(): void {
     this.#timer = this.#clock.after(clockIntervalMs, () => {
-      this.#noteMemberTime();
       this.start();
+      this.#noteMemberTime();
     });
   }
 
