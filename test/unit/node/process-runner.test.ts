@@ -78,6 +78,12 @@ describe('a program of the host', () => {
     expect(result.timedOut).toBe(true);
   });
 
+  test('a run times out although the program has exited and a detached process holds its output', async () => {
+    // The detached process ends with SIGPIPE when the runner closes the output.
+    const script = 'setsid sh -c "while echo x; do sleep 0.1; done" &';
+    expect((await runner.run(['sh', '-c', script], { ...limits, timeoutMs: 500 })).timedOut).toBe(true);
+  });
+
   test('an abort kills the group and rejects with the reason', async () => {
     const abort = new AbortController();
     const running = runner.run(['sleep', '1000'], { ...limits, signal: abort.signal });
