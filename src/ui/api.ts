@@ -1,5 +1,6 @@
 /** Asks the agent that served the page: same origin, with the token of this tab. */
 import { signal } from '@preact/signals';
+import { isCanonicalPath } from './canonical-path.ts';
 
 const tokenKey = 'portolan-token';
 
@@ -43,6 +44,9 @@ export async function ask(
   } = {},
 ): Promise<Reply> {
   const { method = 'GET', body, signal: abort } = options;
+  if (!isCanonicalPath(path)) {
+    throw new RefusedError(400, 'A name with an empty, "." or ".." path segment cannot be used in a URL.');
+  }
   const response = await fetch(path, {
     method,
     cache: 'no-store',

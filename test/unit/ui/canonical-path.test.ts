@@ -1,0 +1,15 @@
+import { expect, test } from 'vitest';
+import { isCanonicalPath } from '../../../src/ui/canonical-path.ts';
+
+test.each([
+  '/v1/kv/app/../../acl/token/1',
+  '/v1/kv/a/..?dc=dc1',
+  '/v1/kv/a/./b',
+  '/v1/kv/a//b',
+  '/v1/kv/a%2F%2e%2E%2Fb',
+])('the UI does not request %s', (path) => expect(isCanonicalPath(path)).toBe(false));
+
+test.each(['/v1/kv/?keys&separator=/', '/v1/kv/a/', '/v1/kv/.env/a..b/...', '/v1/kv/a/%252e%252e', '/v1/kv/a?x=/../'])(
+  'the UI requests %s',
+  (path) => expect(isCanonicalPath(path)).toBe(true),
+);
