@@ -3,6 +3,7 @@
  * server answers, for DNS, for definitions of files. They come from the configuration and can be exchanged over the
  * API; what was exchanged may outlast a restart, and then wins.
  */
+import { createHash, timingSafeEqual } from 'node:crypto';
 import { encodeGoJson, parseGoJson } from '../codec/index.ts';
 import { type AgentTokenName, agentTokenNames } from '../http/index.ts';
 import type { FileStore, Logger } from '../ports/index.ts';
@@ -10,6 +11,12 @@ import type { FileStore, Logger } from '../ports/index.ts';
 export type AgentTokenSet = Readonly<Record<AgentTokenName, string>>;
 
 const fileName = 'acl-tokens.json';
+
+/** Compares digests, so the duration reveals neither a matching prefix nor the length of the secret. */
+function isSameSecret(a: string, b: string): boolean {
+  const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
+  return timingSafeEqual(digest(a), digest(b));
+}
 
 export class AgentTokens {
   readonly #files: FileStore | undefined;
@@ -92,7 +99,8 @@ export class AgentTokens {
   }
 
   isAgentMaster(secret: string): boolean {
-    return secret !== '' && secret === this.#token('agent_master');
+    const expected = this.#token('agent_master');
+    return secret !== '' && expected !== '' && isSameSecret(secret, expected);
   }
 
   /** Resolves when the token will outlast a restart, if it shall. */

@@ -58,6 +58,7 @@ import { coordinateHandlers, coordinatePeriodMsDefault, CoordinateUpdates, store
 import { discoveryChainHandlers } from './discovery-chain.ts';
 import { type Endpoint, type Handlers, requireDatacenter } from './endpoint.ts';
 import { federationStateHandlers, FederationStateUpkeep } from './federation-state.ts';
+import { filterAfterAcl } from './filter-after-acl.ts';
 import { Forwarding } from './forwarding.ts';
 import { gatewayHandlers } from './gateways.ts';
 import { healthHandlers } from './health.ts';
@@ -459,7 +460,7 @@ export function createServer(options: ServerOptions): Server {
     ...(wan && wanHandlers(wan)),
   };
   const handlers: AnyHandlers = {
-    ...enforced(unguarded, { resolver, store }),
+    ...filterAfterAcl(enforced(unguarded, { resolver, store }), resolver),
     ...serverCallHandlers(aclEndpoint, connectCa),
   };
   const snapshots = new ServerSnapshots({

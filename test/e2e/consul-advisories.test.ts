@@ -1,0 +1,197 @@
+// Regression tests for security fixes that Consul made after 1.8.7. README.md in this folder lists all of them.
+// oxlint-disable-next-line import/no-unassigned-import -- @peculiar/x509 requires this polyfill
+import 'reflect-metadata';
+import { execFile } from 'node:child_process';
+import { webcrypto } from 'node:crypto';
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { promisify } from 'node:util';
+import { Pkcs10CertificateRequestGenerator, SubjectAlternativeNameExtension } from '@peculiar/x509';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { encodeShape, shapes } from '../../src/codec/index.ts';
+import { bundle } from '../helpers/bundle.ts';
+import { TestAgent } from '../helpers/test-agent.ts';
+import { createPolicy, createToken, manage, managementSecret, primaryAcl, waitForStatus } from './support/tokens.ts';
+
+const recoverySecret = '0b6f5d0e-8a51-4c0c-b1d7-2f3e4a5b6c7d';
+const markup = '<script>alert(1)</script>';
+let agent: TestAgent;
+
+beforeAll(async () => {
+  const acl = { ...primaryAcl, tokens: { ...primaryAcl.tokens, agent_master: recoverySecret } };
+  agent = await TestAgent.start({ config: { acl, connect: { enabled: true } } });
+  await waitForStatus(agent, '/v1/acl/tokens', managementSecret, 200);
+});
+afterAll(() => agent?.close());
+
+async function tokenWith(rules: string): Promise<string> {
+  return (await createToken(agent, { Policies: [await createPolicy(agent, rules)] })).SecretID;
+}
+
+/** Sends one request to the RPC port and returns the first bytes of the response, which contain the error text. */
+async function rpc(method: string, body: object): Promise<string> {
+  const socket = connect(agent.ports.server, '127.0.0.1');
+  const parts = [
+    { ServiceMethod: method, Seq: 1n },
+    { Datacenter: 'dc1', ...body },
+  ];
+  socket.write(Buffer.concat([Buffer.of(0), ...parts.map((part) => encodeShape(shapes.any, part))]));
+  const [response] = await once(socket, 'data');
+  socket.destroy();
+  return String(response);
+}
+
+describe('filter expressions', () => {
+  const hidden = 'ab'.repeat(250);
+  /** Exhausts the regular expression budget on the hidden value, and is cheap on short ones. */
+  const expensive = (selector: string): string =>
+    Array.from({ length: 40 }, (_, number) => `${selector} matches "(.?){900}z${number}"`).join(' or ');
+  const get = (path: string, filter: string, token: string) =>
+    agent.get(`${path}?filter=${encodeURIComponent(filter)}`, token);
+  let nodeReader: string;
+
+  beforeAll(async () => {
+    nodeReader = await tokenWith('node_prefix "" { policy = "read" } service "web" { policy = "read" }');
+    for (const [Service, key] of [
+      ['db', hidden],
+      ['web', 'public'],
+    ]) {
+      const Check = { CheckID: Service, Name: 'check', ServiceID: Service, Notes: key };
+      const registration = { Node: 'n1', Address: '192.0.2.1', Service: { Service, Meta: { key } }, Check };
+      await manage(agent, 'PUT', '/v1/catalog/register', registration);
+    }
+  });
+
+  test.each(['Services.Meta.key matches "^abab"', 'Checks.Notes matches "^abab"'])(
+    '%s does not match a hidden record on a visible node',
+    async (filter) => {
+      expect((await get('/v1/internal/ui/nodes', filter, managementSecret)).text).toContain('"n1"');
+      expect((await get('/v1/internal/ui/nodes', filter, nodeReader)).text).not.toContain('"n1"');
+    },
+  );
+
+  test.each([
+    ['/v1/catalog/service/db', 'ServiceMeta.key'],
+    ['/v1/health/service/db', 'Service.Meta.key'],
+    ['/v1/health/checks/db', 'Notes'],
+  ])('%s does not evaluate a filter on hidden records', async (path, selector) => {
+    const response = await get(path, expensive(selector), nodeReader);
+    expect([response.status, response.json]).toEqual([200, []]);
+  });
+
+  test('the expression of the previous tests fails for a token that can read the records', async () => {
+    expect((await get('/v1/health/checks/db', expensive('Notes'), managementSecret)).text).toContain('take too long');
+  });
+
+  test.each([
+    ['/v1/catalog/nodes', 'Node', 'n1'],
+    ['/v1/catalog/service/web', 'ServiceMeta.key', 'public'],
+    ['/v1/catalog/node/n1', 'Meta.key', 'public'],
+    ['/v1/catalog/node-services/n1', 'Meta.key', 'public'],
+    ['/v1/health/service/web', 'Service.Meta.key', 'public'],
+    ['/v1/health/checks/web', 'Notes', 'public'],
+    ['/v1/health/node/n1', 'Notes', 'public'],
+    ['/v1/health/state/any', 'Notes', 'public'],
+    ['/v1/internal/ui/services', 'Service.Service', 'web'],
+  ])('%s filters the visible records', async (path, selector, value) => {
+    expect((await get(path, `${selector} == "${value}"`, nodeReader)).text).toContain(`"${value}"`);
+    const others = await get(path, `${selector} != "${value}"`, nodeReader);
+    expect(others.status).toBe(200);
+    expect(others.text).not.toContain(`"${value}"`);
+    expect(others.text).not.toContain(hidden);
+  });
+});
+
+describe('content types', () => {
+  test('a raw value is served as sandboxed plain text', async () => {
+    await manage(agent, 'PUT', '/v1/kv/page.html', markup);
+    expect((await agent.get('/v1/kv/page.html?raw', managementSecret)).headers).toMatchObject({
+      'content-type': 'text/plain',
+      'x-content-type-options': 'nosniff',
+      'content-security-policy': 'sandbox',
+    });
+  });
+
+  test.each([
+    ['GET', '/v1/agent/service/'],
+    ['GET', '/v1/config/'],
+    ['PUT', '/v1/agent/check/pass/'],
+    ['PUT', '/v1/kv/a?flags='],
+  ])('the error of %s %s is not HTML, whatever the request asks for', async (method, path) => {
+    const headers = { 'X-Consul-Token': managementSecret, Accept: 'text/html', 'Content-Type': 'text/html' };
+    const url = `http://127.0.0.1:${agent.ports.http}${path}${encodeURIComponent(markup)}`;
+    const response = await fetch(url, { method, headers });
+    expect(await response.text()).toContain('alert(1)');
+    expect(response.headers.get('content-type')).toMatch(/^(text\/plain; charset=utf-8|application\/json)$/);
+  });
+});
+
+describe('keys with dot segments', () => {
+  beforeAll(() => manage(agent, 'PUT', '/v1/kv/private', 'classified'));
+
+  test.each(['app/../private', 'app/%2e%2e/private', 'app%2f..%2fprivate', 'app/%252e%252e/private'])(
+    'a token for the prefix app/ cannot reach another key through %s',
+    async (key) => {
+      const token = await tokenWith('key_prefix "app/" { policy = "write" }');
+      expect((await agent.get(`/v1/kv/${key}?raw`, token)).text).not.toContain('classified');
+      await agent.put(`/v1/kv/${key}`, 'changed', token);
+      expect((await agent.get('/v1/kv/private?raw', managementSecret)).text).toBe('classified');
+    },
+  );
+
+  test('the CLI does not follow such a key to another endpoint', async () => {
+    const { AccessorID } = await createToken(agent, {});
+    const connection = [`-http-addr=127.0.0.1:${agent.ports.http}`, `-token=${managementSecret}`];
+    const argv = [bundle, 'kv', 'delete', ...connection, `../acl/token/${AccessorID}`];
+    await expect(promisify(execFile)(process.execPath, argv)).rejects.toThrow('301');
+    expect((await agent.get(`/v1/acl/token/${AccessorID}`, managementSecret)).status).toBe(200);
+  });
+});
+
+test('a certificate request with a second URI is refused', async () => {
+  const { TrustDomain } = await manage<{ TrustDomain: string }>(agent, 'GET', '/v1/connect/ca/roots');
+  const Token = await tokenWith('service "web" { policy = "write" }');
+  const signingAlgorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
+  const keys = await webcrypto.subtle.generateKey(signingAlgorithm, false, ['sign', 'verify']);
+  const sign = async (...services: string[]): Promise<string> => {
+    const uris = services.map((name) => `spiffe://${TrustDomain}/ns/default/dc/dc1/svc/${name}`);
+    const extensions = [new SubjectAlternativeNameExtension(uris.map((value) => ({ type: 'url', value })))];
+    const request = await Pkcs10CertificateRequestGenerator.create({ keys, signingAlgorithm, extensions });
+    return await rpc('ConnectCA.Sign', { Token, CSR: request.toString('pem') });
+  };
+  expect(await sign('web', 'db')).toContain('invalid number of URIs: 2');
+  expect(await sign('web')).toContain('BEGIN CERTIFICATE');
+});
+
+test('malformed transaction operations do not stop the server', async () => {
+  const kinds = ['KV', 'Node', 'Service', 'Check', 'Session', 'Intention'];
+  const operations = [null, {}, ...kinds.flatMap((kind) => [null, {}, { Verb: 'set' }].map((op) => ({ [kind]: op })))];
+  for (const method of ['Txn.Apply', 'Txn.Read']) {
+    for (const Token of ['', managementSecret]) {
+      for (const operation of operations) expect(await rpc(method, { Token, Ops: [operation] })).toContain(method);
+    }
+  }
+  expect((await agent.put('/v1/kv/alive', '1', managementSecret)).status).toBe(200);
+});
+
+test('a route without a destination and a proxy that mirrors an ingress gateway survive a restart', async () => {
+  for (const entry of [
+    { Kind: 'service-defaults', Name: 'api', Protocol: 'http' },
+    { Kind: 'service-router', Name: 'api', Routes: [{ Match: { HTTP: { PathPrefix: '/' } } }] },
+    { Kind: 'ingress-gateway', Name: 'edge', Listeners: [{ Port: 80, Protocol: 'http', Services: [{ Name: 'api' }] }] },
+  ]) {
+    await manage(agent, 'PUT', '/v1/config', entry);
+  }
+  const Proxy = { DestinationServiceName: 'edge', Upstreams: [{ DestinationName: 'api', LocalBindPort: 81 }] };
+  const Service = { Kind: 'connect-proxy', Service: 'edge-proxy', Port: 82, Proxy };
+  await manage(agent, 'PUT', '/v1/catalog/register', { Node: 'n2', Address: '192.0.2.2', Service });
+  await agent.restart();
+  await waitForStatus(agent, '/v1/discovery-chain/api', managementSecret, 200);
+  expect(await manage(agent, 'GET', '/v1/catalog/connect/edge')).toHaveLength(1);
+});
+
+test('only the exact recovery token is accepted', async () => {
+  const secrets = [recoverySecret, recoverySecret.slice(0, -1), `${recoverySecret}0`, recoverySecret.toUpperCase()];
+  const responses = await Promise.all(secrets.map((secret) => agent.get('/v1/agent/self', secret)));
+  expect(responses.map(({ status }) => status)).toEqual([200, 403, 403, 403]);
+});
