@@ -25,7 +25,6 @@ if [ "${1:-}" = agent ]; then
   shift
   bind="${PORTOLAN_BIND_INTERFACE:-${CONSUL_BIND_INTERFACE:-}}"
   client="${PORTOLAN_CLIENT_INTERFACE:-${CONSUL_CLIENT_INTERFACE:-}}"
-  local_config="${PORTOLAN_LOCAL_CONFIG:-${CONSUL_LOCAL_CONFIG:-}}"
   if [ -n "$client" ]; then
     address=$(interface_address "$client" PORTOLAN_CLIENT_INTERFACE)
     # Loopback for the command line inside the container, HEALTHCHECK above all.
@@ -35,7 +34,12 @@ if [ "${1:-}" = agent ]; then
     address=$(interface_address "$bind" PORTOLAN_BIND_INTERFACE)
     set -- -bind "$address" "$@"
   fi
-  [ -z "$local_config" ] || set -- "$@" -hcl "$local_config"
+  # Only the name of the variable is passed: its value may hold secrets, and every user can read a command line.
+  if [ -n "${PORTOLAN_LOCAL_CONFIG:-}" ]; then
+    set -- "$@" -hcl-env PORTOLAN_LOCAL_CONFIG
+  elif [ -n "${CONSUL_LOCAL_CONFIG:-}" ]; then
+    set -- "$@" -hcl-env CONSUL_LOCAL_CONFIG
+  fi
   # Where Consul's image has its configuration mounted.
   [ ! -d /consul/config ] || set -- -config-dir /consul/config "$@"
   set -- agent -config-file /portolan/defaults/image.json -config-dir /portolan/config -data-dir /portolan/data "$@"

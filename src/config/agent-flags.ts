@@ -72,6 +72,7 @@ export const agentFlags = {
   // Portolan's own
   registrator: 'bool',
   'docker-host': 'list',
+  'hcl-env': 'list',
 } as const satisfies FlagTable;
 
 export type AgentFlags = FlagValues<typeof agentFlags>;
@@ -103,7 +104,7 @@ const flagKeys: Readonly<Record<string, string>> = {
   'docker-host': 'registrator.docker_hosts',
 };
 
-const sourceFlags = new Set(['dev', 'config-file', 'config-dir', 'config-format', 'hcl']);
+const sourceFlags = new Set(['dev', 'config-file', 'config-dir', 'config-format', 'hcl', 'hcl-env']);
 
 /**
  * The settings the flags give, in two layers: lists lie under the files, everything else (and `-allow-write-http-from`)

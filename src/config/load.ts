@@ -1,6 +1,6 @@
 /**
  * All sources to one configuration. Later wins: defaults, dev defaults, list flags, files in order, scalar and map
- * flags, `-hcl` fragments. Files come in already read; nothing here touches the system.
+ * flags, `-hcl` fragments, `-hcl-env` fragments. Files come in already read; nothing here touches the system.
  */
 import { type AgentFlags, settingsOfFlags } from './agent-flags.ts';
 import { buildingConfig } from './build.ts';
@@ -17,6 +17,8 @@ export interface ConfigInput {
   readonly flags: AgentFlags;
   /** In the order in which they count. */
   readonly files: readonly (ConfigFile & { readonly format: ConfigFormat })[];
+  /** The contents of the variables that `-hcl-env` names. */
+  readonly environmentFragments?: readonly ConfigFile[];
   readonly host: ConfigHost;
 }
 
@@ -34,7 +36,12 @@ export function loadConfig(input: ConfigInput): LoadedConfig {
 }
 
 /** The same as work for turns: thousands of services take their time. */
-export function* loadingConfig({ flags, files, host }: ConfigInput): Generator<void, LoadedConfig> {
+export function* loadingConfig({
+  flags,
+  files,
+  environmentFragments = [],
+  host,
+}: ConfigInput): Generator<void, LoadedConfig> {
   const devMode = flags.dev ?? false;
   const origins = new Origins();
   const warnings: string[] = [];
@@ -46,8 +53,8 @@ export function* loadingConfig({ flags, files, host }: ConfigInput): Generator<v
     yield;
   }
   const ofFragments: RawConfig[] = [];
-  for (const text of flags.hcl ?? []) {
-    ofFragments.push(yield* parsingConfigFile({ path: '-hcl', text }, 'hcl', origins, warn));
+  for (const fragment of [...(flags.hcl ?? []).map((text) => ({ path: '-hcl', text })), ...environmentFragments]) {
+    ofFragments.push(yield* parsingConfigFile(fragment, 'hcl', origins, warn));
   }
   const given = merge(agentKeys, [lists, ...ofFiles, scalars, ...ofFragments], origins);
   yield;

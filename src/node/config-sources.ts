@@ -30,6 +30,7 @@ export function* readingConfig(flags: AgentFlags, paths: readonly string[]): Gen
   const loaded = yield* loadingConfig({
     flags,
     files,
+    environmentFragments: (flags['hcl-env'] ?? []).map(readEnvironmentFragment),
     host: {
       hostname: hostname(),
       // Few configurations ask for them.
@@ -41,6 +42,12 @@ export function* readingConfig(flags: AgentFlags, paths: readonly string[]): Gen
     },
   });
   return { ...loaded, warnings: [...warnings, ...loaded.warnings] };
+}
+
+function readEnvironmentFragment(name: string): { readonly path: string; readonly text: string } {
+  const text = process.env[name];
+  if (text === undefined) throw new ConfigError(`-hcl-env: the environment variable ${name} is not set`);
+  return { path: `$${name}`, text };
 }
 
 /** Also those that cannot be advertised, but listened on. */

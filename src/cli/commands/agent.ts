@@ -3,13 +3,14 @@ import { asksForHelp, type Command, helpOf, wrongFlagText } from '../command.ts'
 
 const summary = 'Run an agent';
 
-/** One line a flag; every one of them but the first five stands for a configuration key. */
+/** One line a flag; every one of them but the first six stands for a configuration key. */
 const flagHelp: Readonly<Record<keyof typeof agentFlags, string>> = {
   dev: 'Everything in one process and in memory, to try things out.',
   'config-file': 'Configuration file. May be given several times; later files win.',
   'config-dir': 'Folder of configuration files, read by name.',
   'config-format': 'Format of all configuration files: json, hcl or yaml.',
   hcl: 'Configuration as text (HCL). May be given several times; wins over files.',
+  'hcl-env': 'Environment variable with configuration as text, for secrets. Wins over -hcl.',
   advertise: 'Address that others reach this agent by. Default: found out; see "portolan doctor".',
   'advertise-wan': 'The same for other datacenters.',
   'allow-write-http-from': 'Network (CIDR) from which the HTTP API may be written to.',
