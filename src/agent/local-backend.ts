@@ -1,4 +1,5 @@
 /** The registrator's backend inside this agent: no HTTP, no copy, the registry itself. */
+import { AgentRequestError } from '../http/index.ts';
 import type { CheckStatus, ServiceDefinition } from '../model/index.ts';
 import { serviceMaintenanceCheckPrefix } from '../model/index.ts';
 import type { HeldService, RegistrationBackend } from '../registrator/index.ts';
@@ -7,7 +8,7 @@ import type { Registry } from './registry.ts';
 
 export function createLocalBackend(state: LocalState, registry: Registry): RegistrationBackend {
   const held = (id: string): HeldService => {
-    const { service } = state.services.get(id)!;
+    const { service, origin } = state.services.get(id)!;
     const checks = new Map(
       [...state.checkIdsOf(id)]
         .filter((checkId) => !checkId.startsWith(serviceMaintenanceCheckPrefix))
@@ -23,6 +24,7 @@ export function createLocalBackend(state: LocalState, registry: Registry): Regis
       port: service.Port,
       tags: service.Tags ?? [],
       meta: service.Meta ?? {},
+      isFromFile: origin === 'file',
       checks,
     };
   };
@@ -31,18 +33,34 @@ export function createLocalBackend(state: LocalState, registry: Registry): Regis
     async list() {
       return new Map([...state.services.keys()].map((id) => [id, held(id)]));
     },
-    async register(definition: ServiceDefinition) {
-      await registry.registerService(definition, {
-        token: definition.token ?? '',
-        replaceExistingChecks: true,
-        origin: 'registrator',
-      });
+    async holders(serviceId, checkIds) {
+      const checks = new Map<string, string>();
+      for (const id of checkIds) {
+        const entry = state.checks.get(id);
+        if (entry !== undefined) checks.set(id, entry.check.ServiceID);
+      }
+      return { service: state.services.has(serviceId) ? held(serviceId) : undefined, checks };
+    },
+    async register(definition: ServiceDefinition, _signal, others) {
+      await registry
+        .registerService(definition, {
+          token: definition.token ?? '',
+          replaceExistingChecks: true,
+          origin: 'registrator',
+          keepsCheck: (id) => others?.keep.includes(id) === true || state.checks.get(id)?.origin === 'file',
+        })
+        .catch(refuse);
     },
     async deregister(serviceId: string) {
-      await registry.deregisterService(serviceId, 'registrator');
+      await registry.deregisterService(serviceId, 'registrator').catch(refuse);
     },
     async setCheckStatus(checkId: string, status: CheckStatus, output: string) {
-      await registry.updateTtlCheck(checkId, status, output, 'registrator');
+      await registry.updateTtlCheck(checkId, status, output, 'registrator').catch(refuse);
     },
   };
+}
+
+/** This agent is always reachable. An error without a status would suspend the registration of all containers. */
+function refuse(error: unknown): never {
+  throw error instanceof AgentRequestError ? error : new AgentRequestError(500, String(error));
 }

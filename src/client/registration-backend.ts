@@ -16,6 +16,9 @@ const registrationTimeoutMs = 10_000;
 /** Answers of a proxy whose agent is away: nobody refused anything. */
 const gatewayStatuses: ReadonlySet<number> = new Set([502, 503, 504]);
 
+/** Terms of a filter; with more, the whole list is requested. */
+const filterTermsMax = 8;
+
 /** The agent answered and refused; its own text is the message. */
 export class RegistrationRefusedError extends Error {
   readonly statusCode: number;
@@ -46,25 +49,46 @@ export function createHttpBackend(client: AgentClient): RegistrationBackend {
   const put = async (path: string, signal: AbortSignal | undefined, more: ClientRequest = {}): Promise<void> => {
     await call(signal, (options) => client.ok('PUT', path, { ...options, ...more }));
   };
+  const read = async <T>(
+    path: string,
+    signal: AbortSignal | undefined,
+    more: ClientRequest = {},
+  ): Promise<Record<string, T>> =>
+    (await call(signal, (options) => client.json<Record<string, T> | null>('GET', path, { ...options, ...more }))) ??
+    {};
   return {
     name: client.endpoint,
 
     async list(signal) {
       const [services, checks] = await Promise.all([
-        call(signal, (options) =>
-          client.json<Record<string, NodeService> | null>('GET', '/v1/agent/services', options),
-        ),
-        call(signal, (options) => client.json<Record<string, HealthCheck> | null>('GET', '/v1/agent/checks', options)),
+        read<NodeService>('/v1/agent/services', signal),
+        read<HealthCheck>('/v1/agent/checks', signal),
       ]);
-      return heldServices(services ?? {}, Object.values(checks ?? {}));
+      return heldServices(services, Object.values(checks));
     },
 
-    async register(definition: ServiceDefinition, signal) {
+    async holders(serviceId, checkIds, signal) {
+      const checkTerms = checkIds.map((id) => ['CheckID', id] as const);
+      const [services, checksById] = await Promise.all([
+        read<NodeService>('/v1/agent/services', signal, filterFor([['ID', serviceId]])),
+        read<HealthCheck>('/v1/agent/checks', signal, filterFor([['ServiceID', serviceId], ...checkTerms])),
+      ]);
+      const checks = Object.values(checksById);
+      return {
+        service: heldServices(services, checks).get(serviceId),
+        checks: new Map(checks.map((check) => [check.CheckID, check.ServiceID])),
+      };
+    },
+
+    async register(definition: ServiceDefinition, signal, others) {
+      // The API replaces either all other checks or none.
+      const replacesAll = others === undefined || others.keep.length === 0;
       await put('/v1/agent/service/register', signal, {
-        query: { 'replace-existing-checks': 'true' },
+        query: replacesAll ? { 'replace-existing-checks': 'true' } : {},
         headers: { 'Content-Type': 'application/json' },
         body: serviceRegistrationBody(definition),
       });
+      for (const id of replacesAll ? [] : others.remove) await put(`/v1/agent/check/deregister/${id}`, signal);
     },
 
     async deregister(serviceId, signal) {
@@ -78,6 +102,15 @@ export function createHttpBackend(client: AgentClient): RegistrationBackend {
       });
     },
   };
+}
+
+/**
+ * Selects the entries in which one of the fields has its value. The filter only shortens the response, so it is omitted
+ * for values that would need quoting.
+ */
+function filterFor(terms: readonly (readonly [field: string, value: string])[]): ClientRequest {
+  if (terms.length > filterTermsMax || terms.some(([, value]) => !/^\w[\w.:-]*$/.test(value))) return {};
+  return { query: { filter: terms.map(([field, value]) => `${field} == "${value}"`).join(' or ') } };
 }
 
 function heldServices(

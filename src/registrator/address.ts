@@ -20,6 +20,8 @@ export interface Place {
   readonly tagged: Readonly<Record<string, ServiceAddress>> | undefined;
   readonly decisions: readonly Decision[];
   readonly notes: readonly string[];
+  /** Set when a label chose the address. */
+  readonly isAddressFromLabel?: true;
 }
 
 type Refusal = Omit<Skipped, 'port'>;
@@ -47,7 +49,8 @@ export function locate(
     const { port, portBecause, ...refusal } = found;
     if (chosen?.address === undefined) return refusal;
     const address = decision('address', chosen.address, chosen.because, chosen.set);
-    return place(chosen.address, port, [address, decision('port', String(port), portBecause)]);
+    const decisions = [address, decision('port', String(port), portBecause)];
+    return { ...place(chosen.address, port, decisions), isAddressFromLabel: true };
   }
   if (chosen === undefined) return found;
   if (chosen.address === undefined) return { ...found, notes: [...found.notes, chosen.because] };
@@ -55,6 +58,7 @@ export function locate(
     ...found,
     address: chosen.address,
     tagged: undefined,
+    ...(chosen.address === found.address ? {} : { isAddressFromLabel: true }),
     decisions: [
       decision('address', chosen.address, chosen.because, chosen.set),
       ...found.decisions.filter((each) => each.what !== 'address'),
@@ -79,7 +83,7 @@ export function chosenAddress(
   const set = byLabel(settings.useIpFromLabel, value);
   const because = `label ${settings.useIpFromLabel} (-useIpFromLabel)`;
   if (value === undefined || value === '') return { address: undefined, because: `${because} is missing`, set };
-  return { address: value.replace(/\/.*$/, ''), because, set };
+  return { address: value.split('/', 1)[0]!, because, set };
 }
 
 /** Whether container addresses are wanted, and who says so. */

@@ -5,8 +5,9 @@
  */
 import type { ServiceDefinition } from '../model/index.ts';
 import { type Clock, type Logger, type Metrics, sleep } from '../ports/index.ts';
-import type { HeldService, RegistrationBackend } from './backend.ts';
-import { fedCheckId, fedTtlMs, type FedCheck } from './checks.ts';
+import type { HeldService, Holders, RegistrationBackend } from './backend.ts';
+import { fedCheckId, fedTtlMs, type FedCheck, isContainerCheckId } from './checks.ts';
+import { checkConflict, conflictOf, type Writer } from './conflicts.ts';
 import { HeldView } from './held-view.ts';
 import type { DesiredService } from './service-builder.ts';
 import { ownershipOf, sealed } from './ownership.ts';
@@ -24,8 +25,7 @@ const farewellsMax = 16;
 export class BackendLost extends Error {}
 
 /** For whom is written. */
-export interface Writing {
-  readonly container: string;
+export interface Writing extends Writer {
   readonly containerName: string;
   /** Wall time of the event that led to it, ms. */
   readonly eventMs: number | undefined;
@@ -46,6 +46,8 @@ export class BackendWriter {
   readonly #view = new HeldView();
   /** What we last told each fed check, by container. */
   readonly #fed = new Map<string, Map<string, { status: string; output: string; atMs: number }>>();
+  /** Check ID → service ID, for writes in progress, which a read may not show yet. */
+  readonly #checksInProgress = new Map<string, string>();
 
   constructor(parts: BackendWriterParts) {
     this.#parts = parts;
@@ -64,26 +66,76 @@ export class BackendWriter {
   /**
    * Registers when needed and feeds the checks we feed.
    * @param problems takes what could not be done as wanted.
+   * @returns a note when another owner holds one of the service's IDs; nothing is written then.
    * @throws BackendLost, or the backend's refusal.
    */
-  async write(writing: Writing, service: DesiredService, problems: string[]): Promise<void> {
+  async write(writing: Writing, service: DesiredService, problems: string[]): Promise<string | undefined> {
+    const isDue = (check: FedCheck): boolean => this.#isDue(writing.container, service.id, check);
+    if (this.#view.holds(service) && !service.fed.some(isDue)) return undefined;
+    const checkIds = (service.definition.checks ?? []).map(({ id }) => id!);
+    const taken = checkIds.find((id) => (this.#checksInProgress.get(id) ?? service.id) !== service.id);
+    if (taken !== undefined) return checkConflict(taken, this.#checksInProgress.get(taken)!);
+    for (const id of checkIds) this.#checksInProgress.set(id, service.id);
+    try {
+      // The view may be a minute old, and files and the API write without notice.
+      const holders = await this.#holders(service.id, checkIds, writing.container);
+      const conflict = conflictOf(service, holders, writing);
+      if (conflict === undefined) await this.#write(writing, service, holders.service, problems);
+      return conflict;
+    } finally {
+      for (const id of checkIds) this.#checksInProgress.delete(id);
+    }
+  }
+
+  async #holders(serviceId: string, checkIds: readonly string[], container: string | undefined): Promise<Holders> {
+    const { backend } = this.#parts;
+    const holders = await this.#tell('service lookup', (signal) => backend.holders(serviceId, checkIds, signal));
+    const { service } = holders;
+    if (service !== undefined && ownershipOf(service)?.container !== container) this.#view.foreign(service);
+    return holders;
+  }
+
+  async #write(
+    writing: Writing,
+    service: DesiredService,
+    held: HeldService | undefined,
+    problems: string[],
+  ): Promise<void> {
     let { fed } = service;
     if (!this.#view.holds(service)) {
       try {
-        await this.#register(writing, service);
+        await this.#register(writing, service, held);
       } catch (error) {
         const degraded = error instanceof BackendLost ? undefined : withoutChecks(service, (error as Error).message);
         if (degraded === undefined) throw error;
         // One refused check must not lose the service.
         problems.push(`${service.id}: the agent refuses its checks, registered without: ${(error as Error).message}`);
-        if (!this.#view.holds(degraded)) await this.#register(writing, degraded);
+        if (!this.#view.holds(degraded)) {
+          // The note has a check ID of its own.
+          const holders = await this.#holders(
+            service.id,
+            degraded.fed.map(({ checkId }) => checkId),
+            writing.container,
+          );
+          if (conflictOf(degraded, holders, writing) !== undefined) throw error;
+          await this.#register(writing, degraded, holders.service);
+        }
         ({ fed } = degraded);
       }
     }
     for (const check of fed) await this.#feed(writing.container, service.id, check);
   }
 
-  async deregister(id: string): Promise<void> {
+  /**
+   * Removes a service unless another owner has replaced it.
+   * @param container undefined for a leftover, which has no mark.
+   * @returns false when the service was left alone.
+   */
+  async deregister(id: string, container: string | undefined): Promise<boolean> {
+    const { service } = await this.#holders(id, [], container);
+    if (service !== undefined && (service.isFromFile === true || ownershipOf(service)?.container !== container)) {
+      return false;
+    }
     this.#view.touch(id);
     try {
       await this.#tell('deregistration', (signal) => this.#parts.backend.deregister(id, signal));
@@ -92,6 +144,7 @@ export class BackendWriter {
     }
     this.#view.deregistered(id);
     this.#parts.metrics.count(['registrator', 'deregister']);
+    return true;
   }
 
   /** Forgets what was told to checks of a container that it has no more. */
@@ -103,12 +156,18 @@ export class BackendWriter {
     if (told.size === 0) this.#fed.delete(container);
   }
 
-  async #register(writing: Writing, service: DesiredService): Promise<void> {
+  async #register(writing: Writing, service: DesiredService, held: HeldService | undefined): Promise<void> {
     const { definition } = service;
+    const defined = new Set((definition.checks ?? []).map(({ id }) => id));
+    const existing = [...(held?.checks.keys() ?? [])].filter((id) => !defined.has(id));
+    const others = {
+      keep: existing.filter((id) => !isContainerCheckId(id, service.id)),
+      remove: existing.filter((id) => isContainerCheckId(id, service.id)),
+    };
     const { clock, logger, metrics, backend } = this.#parts;
     this.#view.touch(definition.id);
     try {
-      await this.#tell('registration', (signal) => backend.register(this.#keepingStatus(service), signal));
+      await this.#tell('registration', (signal) => backend.register(this.#keepingStatus(service), signal, others));
     } catch (error) {
       if (error instanceof BackendLost) this.#view.unsure(definition);
       throw error;
@@ -144,18 +203,22 @@ export class BackendWriter {
   }
 
   /**
-   * Feeds a check when it says something else than it should, when we have not spoken to it yet, and long before its
+   * A check is fed when it says something else than it should, when we have not spoken to it yet, and long before its
    * TTL is over.
    */
+  #isDue(container: string, serviceId: string, { checkId, status, output }: FedCheck): boolean {
+    if (status === undefined) return false;
+    const last = this.#fed.get(container)?.get(checkId);
+    if (last === undefined || this.#parts.clock.monotonicMs() - last.atMs >= fedTtlMs / 4) return true;
+    const held = this.#view.get(serviceId)?.checks.get(checkId);
+    return last.status !== status || last.output !== output || held?.status !== status;
+  }
+
   async #feed(container: string, serviceId: string, check: FedCheck): Promise<void> {
     const { checkId, status, output } = check;
-    if (status === undefined) return;
+    if (status === undefined || !this.#isDue(container, serviceId, check)) return;
     const told = this.#fed.get(container) ?? new Map<string, { status: string; output: string; atMs: number }>();
-    const last = told.get(checkId);
-    const held = this.#view.get(serviceId)?.checks.get(checkId);
     const nowMs = this.#parts.clock.monotonicMs();
-    const due = last === undefined || nowMs - last.atMs >= fedTtlMs / 4;
-    if (!due && last.status === status && last.output === output && held?.status === status) return;
     const { backend } = this.#parts;
     try {
       await this.#tell('check update', (signal) => backend.setCheckStatus(checkId, status, output, signal));

@@ -20,3 +20,8 @@ export type Reach =
   | ({ readonly kind: 'unpublished' } & Omit<Skipped, 'port'>)
   /** The engine knows no address at all; one that somebody gives will do. */
   | ({ readonly kind: 'elsewhere' } & Omit<Skipped, 'port'>);
+
+/** The ports of the host that lead to the container's port. */
+export function hostPortsOf(reach: Reach): number[] {
+  return reach.kind === 'published' ? reach.bindings.map(({ ipv4, ipv6 }) => (ipv4 ?? ipv6)!.port) : [];
+}

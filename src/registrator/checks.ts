@@ -7,14 +7,16 @@
  * every Consul agent lets others feed. Their TTL is long and the reconciler feeds them well before it is over, so it
  * runs out only when nobody watches the containers any more.
  */
-import { hostPort } from '../lib/index.ts';
 import { GoDurationError, parseGoDurationMs } from '../codec/index.ts';
 import type { CheckDefinition, CheckStatus } from '../model/index.ts';
 import type { ContainerInspect } from '../ports/index.ts';
 import { hasHealthcheck, shortId } from './facts.ts';
 import { mirrorHealth } from './health-mirror.ts';
+import { checksPerServiceMax, commandLengthMax } from './limits.ts';
 import { cutToBytes } from './meta.ts';
+import { printable } from './notes.ts';
 import { byLabel, type Decision } from './reasons.ts';
+import { hidden, withoutUrlPasswords } from './secrets.ts';
 import type { Settings } from './settings.ts';
 import { type Applied, isTrue, type Variable } from './variables.ts';
 import { needsShell, splitWords } from './words.ts';
@@ -44,8 +46,8 @@ export interface CheckSubject {
   readonly protocol: string;
   /** Port inside the container. */
   readonly containerPort: number;
-  /** Address of the container on its chosen network, when it has one. */
-  readonly containerAddress: string | undefined;
+  /** The `host:port` that a network check connects to, or why it may not. */
+  readonly target: (protocol: 'tcp' | 'udp') => string | { readonly refused: string };
   /** Why the service is critical whatever its checks say. */
   readonly note: string | undefined;
   /** Labels of the service that say nothing we understand. */
@@ -90,6 +92,7 @@ export const checkWords: readonly string[] = [
   'https_method',
   'headers',
   'body',
+  'disable_redirects',
   'tls_skip_verify',
   'tls_server_name',
   'grpc_service',
@@ -104,6 +107,15 @@ export const fedCheckId = {
     number === '' ? `service:${serviceId}:note` : `service:${serviceId}:note-${number}`,
   labels: (serviceId: string): string => `service:${serviceId}:labels`,
 };
+
+/** Whether the ID has one of the forms that the checks of a container's service have. */
+export function isContainerCheckId(checkId: string, serviceId: string): boolean {
+  const prefix = `service:${serviceId}`;
+  return (
+    checkId.startsWith(prefix) &&
+    /^(?::(?:\d+|health|container|labels|note(?:-\d+)?))?$/.test(checkId.slice(prefix.length))
+  );
+}
 
 /** Builds all checks of one service. */
 export function buildChecks(subject: CheckSubject, applied: Applied, settings: Settings): BuiltChecks {
@@ -123,6 +135,10 @@ export function buildChecks(subject: CheckSubject, applied: Applied, settings: S
   for (const number of numbersOf(applied)) {
     const found = kindOf(number, subject, applied);
     if (found === undefined) continue;
+    if (checks.length === checksPerServiceMax) {
+      notes.push(`a service may have at most ${checksPerServiceMax} checks; the others are dropped`);
+      break;
+    }
     const { kind, variable } = found;
     try {
       const check = buildCheck(kind, variable, number, subject, applied, settings);
@@ -140,13 +156,13 @@ export function buildChecks(subject: CheckSubject, applied: Applied, settings: S
         what: `check ${check.id}`,
         value: describe(kind, check),
         because: variable.source,
-        set: [byLabel(variable.name, variable.value)],
+        set: [byLabel(variable.name, isShownInFull(check, variable) ? variable.value : undefined)],
       });
     } catch (error) {
       if (!(error instanceof CheckError)) throw error;
       notes.push(`${error.message}; a critical check stands in its place`);
       feed(
-        { checkId: fedCheckId.note(subject.serviceId, number), status: 'critical', output: error.message },
+        { checkId: fedCheckId.note(subject.serviceId, number), status: 'critical', output: printable(error.message) },
         'Invalid check',
       );
     }
@@ -252,20 +268,21 @@ function buildCheck(
       const path = variable.value.startsWith('/') ? variable.value : `/${variable.value}`;
       return {
         ...timed,
-        http: `${kind}://${target(variable, subject, settings)}${path}`,
+        http: `${kind}://${target(variable, subject, 'tcp')}${path}`,
         ...optional('method', (option(`${kind}_method`) ?? option('method'))?.value.toUpperCase()),
         ...optional('header', headersOf(number, applied)),
         ...optional('body', option('body')?.value),
+        ...(isTrue(option('disable_redirects')?.value ?? '') ? { disableRedirects: true } : {}),
         ...tlsOf(option),
       };
     }
     case 'tcp':
-      return { ...timed, tcp: target(variable, subject, settings) };
+      return { ...timed, tcp: target(variable, subject, 'tcp') };
     case 'udp':
-      return { ...timed, udp: target(variable, subject, settings) };
+      return { ...timed, udp: target(variable, subject, 'udp') };
     case 'grpc': {
       const service = option('grpc_service')?.value ?? (variable.value.startsWith('/') ? variable.value.slice(1) : '');
-      const address = target(variable, subject, settings);
+      const address = target(variable, subject, 'tcp');
       return {
         ...timed,
         grpc: service === '' ? address : `${address}/${service}`,
@@ -280,7 +297,7 @@ function buildCheck(
           withheld: `${variable.source}: no check, script checks are off; set enable_script_checks = true on the agent`,
         };
       }
-      const command = placeholders(variable.value, subject);
+      const command = placeholders(variable, subject);
       const scriptArgs =
         kind === 'cmd'
           ? ['check-cmd', shortId(subject.inspect.Id), String(subject.containerPort), command]
@@ -305,44 +322,45 @@ function buildCheck(
 
 /** Command inside the container: words as they are, or through a shell when asked or needed. */
 function commandOf(variable: Variable, shell: Variable | undefined, subject: CheckSubject): readonly string[] {
-  const command = placeholders(variable.value, subject);
+  const command = placeholders(variable, subject);
   const shellPath =
     shell === undefined ? (needsShell(command) ? '/bin/sh' : '') : isTrue(shell.value) ? shell.value : '';
   if (shellPath !== '') return [shellPath === 'true' || shellPath === '1' ? '/bin/sh' : shellPath, '-c', command];
   const words = splitWords(command);
-  if (words === undefined)
-    throw new CheckError(`${variable.source}: a quote is not closed in ${JSON.stringify(command)}`);
+  if (words === undefined) throw new CheckError(`${variable.source}: a quote is not closed in the command`);
   if (words.length === 0) throw new CheckError(`${variable.source}: the command is empty`);
   return words;
 }
 
-function placeholders(text: string, subject: CheckSubject): string {
+function placeholders({ value: text, source }: Variable, subject: CheckSubject): string {
   const values: Readonly<Record<string, string>> = {
     SERVICE_IP: subject.address,
     SERVICE_PORT: String(subject.port),
     SERVICE_ID: subject.serviceId,
     CONTAINER_ID: subject.inspect.Id,
   };
+  let length = text.length;
+  const assertLength = (): void => {
+    if (length <= commandLengthMax) return;
+    throw new CheckError(`${source}: the command is longer than ${commandLengthMax} characters`);
+  };
+  assertLength();
   return text.replaceAll(
     /\$(?:\{(SERVICE_IP|SERVICE_PORT|SERVICE_ID|CONTAINER_ID)\}|(SERVICE_IP|SERVICE_PORT|SERVICE_ID|CONTAINER_ID)(?![A-Za-z0-9_]))/g,
-    (_, braced: string | undefined, bare: string | undefined) => values[braced ?? bare!]!,
+    (placeholder, braced: string | undefined, bare: string | undefined) => {
+      const value = values[braced ?? bare!]!;
+      length += value.length - placeholder.length;
+      assertLength();
+      return value;
+    },
   );
 }
 
 /** Address and port the check connects to. */
-function target(variable: Variable, subject: CheckSubject, settings: Settings): string {
-  if (subject.port === 0) throw new CheckError(`${variable.source}: the service has no port to connect to`);
-  switch (settings.checkTarget) {
-    case 'container':
-      return hostPort(
-        subject.containerAddress ?? subject.address,
-        subject.containerAddress === undefined ? subject.port : subject.containerPort,
-      );
-    case 'loopback':
-      return hostPort('127.0.0.1', subject.port);
-    case 'service':
-      return hostPort(subject.address, subject.port);
-  }
+function target(variable: Variable, subject: CheckSubject, protocol: 'tcp' | 'udp'): string {
+  const found = subject.target(protocol);
+  if (typeof found !== 'string') throw new CheckError(`${variable.source}: ${found.refused}`);
+  return found;
 }
 
 function tlsOf(
@@ -416,14 +434,25 @@ function statusOf(variable: Variable | undefined): string | undefined {
   throw new CheckError(`${variable.source}: "${variable.value}" is not passing, warning or critical`);
 }
 
+/** Queries and the arguments of commands often hold credentials, so an explanation omits them. */
 function describe(kind: Kind, check: CheckDefinition): string {
-  const subject =
-    check.http ??
-    check.tcp ??
-    check.grpc ??
-    check.udp ??
-    (check.scriptArgs ? JSON.stringify(check.scriptArgs) : `${check.ttlMs} ms`);
-  return `${kind} ${subject}`;
+  const [program, ...args] = check.scriptArgs ?? [];
+  if (program !== undefined) {
+    // `PASSWORD=x program` has an assignment as its first word.
+    const shown = /^[\w./-]+$/.test(program) ? program : hidden;
+    return `${kind} ${JSON.stringify(args.length === 0 ? [shown] : [shown, hidden])}`;
+  }
+  return `${kind} ${withoutQuery(check.http ?? check.tcp ?? check.grpc ?? check.udp ?? `${check.ttlMs} ms`)}`;
+}
+
+function isShownInFull(check: CheckDefinition, { value }: Variable): boolean {
+  return check.scriptArgs === undefined && withoutQuery(value) === value;
+}
+
+/** The query of a check's URL extends to the end of the text, even if it has spaces. */
+function withoutQuery(url: string): string {
+  const [before] = withoutUrlPasswords(url).split('?', 1);
+  return url.includes('?') ? `${before}?${hidden}` : before!;
 }
 
 function optional<K extends string, V>(key: K, value: V | undefined): { [P in K]?: V } {

@@ -4,10 +4,14 @@
  * variable may be the program's own (often the port of somebody else's service), so where an exposed port is as good, it
  * decides nothing.
  */
-import type { Candidate, Reach } from './candidate.ts';
-import { type ContainerPort, isAmong, parsePorts, sortPorts } from './port.ts';
+import { type Candidate, hostPortsOf, type Reach } from './candidate.ts';
+import { servicesMax } from './limits.ts';
+import { type ContainerPort, isAmong, parsePortList, sortPorts, textOfPorts } from './port.ts';
 import { byLabel, type Skipped } from './reasons.ts';
 import type { Variable } from './variables.ts';
+
+/** One more than can be registered, so that the note about the limit appears. */
+const declaredMax = servicesMax + 1;
 
 /** What the user says about ports. */
 export interface PortWishes {
@@ -44,7 +48,7 @@ export function chooseDeclared(
   const unchanged = (...notes: string[]): Choice => ({ candidates: found, passedOver: [], counted: 0, notes });
   if (declared === undefined) return unchanged();
   const { source, name, value } = declared;
-  const wanted = sortPorts(value.split(',').flatMap(parsePorts));
+  const wanted = sortPorts(parsePortList(value.split(','), declaredMax));
   if (wanted.length === 0) {
     // "0" asks for a service without a port, which is another matter when there are ports.
     if (value.trim() === '0' && found.length === 0) return unchanged();
@@ -57,19 +61,21 @@ export function chooseDeclared(
     return { ...port, reach: given ? { ...reach, kind: 'elsewhere' } : reach, saidBy: declared };
   });
   const isFound = isAmong(found);
-  const isNews = (port: ContainerPort): boolean => !isFound(port) && !found.some((each) => leadsTo(each, port));
-  const news = textOf(asked.filter(isNews));
+  // People mix up the host's port and the container's, and mean the same.
+  const hostPorts = new Set(found.flatMap(({ reach }) => hostPortsOf(reach)));
+  const isAdditional = (port: ContainerPort): boolean => !isFound(port) && !hostPorts.has(port.port);
+  const additional = textOfPorts(asked.filter(isAdditional));
   const reached = found.filter(isReached);
   if (found.some(isPublished) || (reached.length > 0 && !asked.some(isReached))) {
-    if (news === '') return unchanged();
-    return unchanged(`${source}: ${news} is not published; registered is what is (${textOf(reached)})`);
+    if (additional === '') return unchanged();
+    return unchanged(`${source}: ${additional} is not published; registered is what is (${textOfPorts(reached)})`);
   }
   if (!asked.some(isReached)) return { ...unchanged(), candidates: sortPorts([...asked, ...found]) };
   const isOnHost = asked.some(({ reach }) => reach.kind === 'host');
-  if (source.startsWith('env ') && reached.length > 0 && (news === '' || !isOnHost)) {
-    if (news === '') return unchanged();
+  if (source.startsWith('env ') && reached.length > 0 && (additional === '' || !isOnHost)) {
+    if (additional === '') return unchanged();
     return unchanged(
-      `${source} may be the program's own, so ${textOf(reached)} is registered; ${news} needs a label ${name}`,
+      `${source} may be the program's own, so ${textOfPorts(reached)} is registered; ${additional} needs a label ${name}`,
     );
   }
   const candidates = sortPorts([...asked.filter(isReached), ...found.filter(isNamed)]);
@@ -84,16 +90,7 @@ export function chooseDeclared(
       set: [byLabel(name, `${value},${port}`)],
       meant: true,
     })),
-    counted: news === '' ? rest.length : 0,
+    counted: additional === '' ? rest.length : 0,
     notes: [],
   };
-}
-
-/** Whether it is the host's port of this candidate: people mix the two up, and mean the same. */
-function leadsTo({ reach }: Candidate, { port }: ContainerPort): boolean {
-  return reach.kind === 'published' && reach.bindings.some(({ ipv4, ipv6 }) => (ipv4 ?? ipv6)?.port === port);
-}
-
-function textOf(ports: readonly ContainerPort[]): string {
-  return ports.map(({ text }) => text).join(', ');
 }

@@ -1,7 +1,8 @@
 /**
  * What templates see: the container's inspect document with Go's field names, as the reference program gives it, and
  * `.Portolan` with what people usually want. Objects are structures, where a wrong field is an error; `Map`s are maps,
- * where a missing key is empty.
+ * where a missing key is empty. Template output is published, so the document has no environment variable that looks
+ * like a secret unless the container or the operator allows it.
  *
  * | field                                   | meaning                                                     |
  * | --------------------------------------- | ----------------------------------------------------------- |
@@ -22,9 +23,12 @@
 import type { ContainerInspect } from '../ports/index.ts';
 import { containerName, shortId } from './facts.ts';
 import type { RegistratorOptions } from './options.ts';
+import { valueLengthMax } from './limits.ts';
+import { looksSecret, withoutUrlPasswords } from './secrets.ts';
 import type { TemplateValue } from './template.ts';
+import { publishedEnvOf, variablePrefix } from './variables.ts';
 
-type DocumentOptions = Pick<RegistratorOptions, 'envAllow' | 'hostMeta' | 'hostname'>;
+type DocumentOptions = Pick<RegistratorOptions, 'envAllow' | 'hostMeta' | 'hostname' | 'namespace'>;
 
 export function documentOf(
   inspect: ContainerInspect,
@@ -34,7 +38,17 @@ export function documentOf(
   const { Config: config, State: state, HostConfig: host, NetworkSettings: settings } = inspect;
   const image = config?.Image ?? '';
   const imageName = image.replace(/@.*$/, '').replace(/:[^/:]*$/, '');
-  const env = config?.Env ?? [];
+  const published = publishedEnvOf(inspect, options.namespace);
+  const env = (config?.Env ?? []).filter((entry) => {
+    const name = entry.split('=', 1)[0]!;
+    if (published.has(name) || options.envAllow.includes(name)) return true;
+    const value = entry.slice(name.length + 1);
+    return value.length <= valueLengthMax && !looksSecret(name, value) && !isPrivate(name, value, options.namespace);
+  });
+  const labels = new Map<string, string>();
+  for (const [name, value] of Object.entries(config?.Labels ?? {})) {
+    if (!isPrivate(name, value, options.namespace)) labels.set(name, withoutUrlPasswords(value));
+  }
   return {
     ID: inspect.Id,
     Name: inspect.Name ?? '',
@@ -45,7 +59,7 @@ export function documentOf(
       Hostname: config?.Hostname ?? '',
       Image: image,
       Env: env,
-      Labels: new Map(Object.entries(config?.Labels ?? {})),
+      Labels: labels,
       ExposedPorts: new Map(Object.keys(config?.ExposedPorts ?? {}).map((port) => [port, ''] as const)),
       StopSignal: config?.StopSignal ?? '',
     },
@@ -97,6 +111,14 @@ export function documentOf(
       Host: new Map(Object.entries(options.hostMeta)),
     },
   };
+}
+
+/** Whether the variable is a token, or a part of a check that may hold credentials. */
+function isPrivate(name: string, value: string, namespace: string): boolean {
+  if (!name.startsWith(variablePrefix) && !name.startsWith(`${namespace}.`)) return false;
+  const key = name.toLowerCase().replaceAll(/[.-]/g, '_');
+  if (key.endsWith('_token')) return true;
+  return key.includes('_check_') && (value.includes('?') || /_(?:docker|exec|script|cmd|body|header)/.test(key));
 }
 
 /** A document with every field and nothing in it: templates are checked against it at start-up. */

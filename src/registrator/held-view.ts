@@ -66,6 +66,12 @@ export class HeldView {
     this.#written?.add(id);
   }
 
+  /** A read has shown that another owner has replaced or registered this service. */
+  foreign(held: HeldService): void {
+    this.#put(held.id, { held, owner: ownershipOf(held), uncertain: false });
+    this.touch(held.id);
+  }
+
   /** A registration was accepted. */
   registered(definition: ServiceDefinition & { readonly id: string }): void {
     this.#store(definition, false);

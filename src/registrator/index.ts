@@ -1,6 +1,6 @@
-export type { HeldService, RegistrationBackend } from './backend.ts';
+export type { HeldService, Holders, OtherChecks, RegistrationBackend } from './backend.ts';
 export { byCause, type Cause, causeOf, compare, type Comparison, type Difference } from './compare.ts';
-export { fedTtlMs, type FedCheck } from './checks.ts';
+export { fedTtlMs, type FedCheck, isContainerCheckId } from './checks.ts';
 export { type ContainerExplanation, type Explanation, formatExplanation, type ServiceExplanation } from './explain.ts';
 export type { ContainerFacts } from './facts.ts';
 export { mapContainer, type Mapping } from './mapping.ts';

@@ -20,6 +20,8 @@ export const labelHelp: Readonly<Record<string, string>> = {
   'SERVICE_ENABLE_TAG_OVERRIDE=true': 'others may change the tags in the catalog',
   'SERVICE_TEMPLATE_TAGS, SERVICE_TEMPLATE_META_<KEY>': 'templates, `{{.Portolan.ContainerName}}`',
   SERVICE_TOKEN: 'the ACL token to register with, by its name in `registrator.tokens`',
+  'SERVICE_PUBLISH_ENV=SERVICE_KEY,SERVICE_URL':
+    'as a label only: publishes these environment variables although they look like [secrets](#secrets)',
   'any other, SERVICE_REGION=eu': 'metadata',
 };
 
@@ -49,6 +51,7 @@ export const checkOptionHelp: Readonly<Record<string, string>> = {
   'SERVICE_CHECK_METHOD=HEAD, SERVICE_CHECK_HTTP_METHOD, SERVICE_CHECK_HTTPS_METHOD': 'method of HTTP',
   'SERVICE_CHECK_HEADER_<NAME>=value, SERVICE_CHECK_HEADERS={"X-Name":["value"]}': 'headers of HTTP',
   'SERVICE_CHECK_BODY=text': 'body of HTTP',
+  'SERVICE_CHECK_DISABLE_REDIRECTS=true': 'an HTTP check does not follow redirects',
   'SERVICE_CHECK_TLS_SKIP_VERIFY=true, SERVICE_CHECK_TLS_SERVER_NAME=name':
     'accepts any certificate; name to expect in it',
   'SERVICE_CHECK_GRPC_SERVICE=name, SERVICE_CHECK_GRPC_USE_TLS=true': 'which service gRPC is asked about; with TLS',

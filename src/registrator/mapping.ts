@@ -2,19 +2,21 @@
  * Container facts in, desired services out. Pure: no clock, no chance, no network. Every service carries the decisions
  * that made it, every port left out carries what to set.
  */
+import { atOnce } from '../ports/index.ts';
 import { chosenAddress, internalOf } from './address.ts';
 import type { Candidate } from './candidate.ts';
 import { type ContainerFacts, containerName, hasHealthcheck, networkModeOf } from './facts.ts';
-import { misspelt } from './misread.ts';
+import { skippedMax } from './limits.ts';
+import { notingMisspelt } from './misread.ts';
 import { isGroup } from './naming.ts';
-import { parsePorts } from './port.ts';
-import { candidatesOf } from './ports.ts';
+import { Notes, printable } from './notes.ts';
+import { parsePortList, parsePorts, textOfPorts } from './port.ts';
+import { findingCandidates } from './ports.ts';
 import { byFlag, byLabel, forPort, type Setting, type Skipped } from './reasons.ts';
 import { refuseContainer, refuseOneOff } from './selection.ts';
 import { type DesiredService, ServiceBuilder } from './service-builder.ts';
 import type { Settings } from './settings.ts';
-import { unique } from './tags.ts';
-import { type Applied, isTrue, Variables } from './variables.ts';
+import { type Applied, isTrue, readingVariables } from './variables.ts';
 
 export interface Mapping {
   readonly services: readonly DesiredService[];
@@ -25,9 +27,25 @@ export interface Mapping {
 
 /** Maps one running container. */
 export function mapContainer(facts: ContainerFacts, settings: Settings): Mapping {
+  return atOnce(mappingContainer(facts, settings));
+}
+
+/** The same as a generator that yields often. It never throws, so that one container cannot affect the others. */
+export function* mappingContainer(facts: ContainerFacts, settings: Settings): Generator<void, Mapping> {
+  try {
+    return yield* mappingPorts(facts, settings);
+  } catch (error) {
+    const reason = printable(`the container could not be mapped to services: ${String(error)}`);
+    const skipped = { port: '', reason, hint: 'check its labels, and report this as a bug', set: [], meant: false };
+    return { services: [], skipped: [skipped], notes: [reason] };
+  }
+}
+
+function* mappingPorts(facts: ContainerFacts, settings: Settings): Generator<void, Mapping> {
   const { inspect } = facts;
+  const notes = new Notes();
   const none = (skipped: Skipped): Mapping => ({ services: [], skipped: [skipped], notes: [] });
-  const variables = new Variables(inspect, settings.namespace);
+  const variables = yield* readingVariables(inspect, settings.namespace, notes);
   const general = variables.for(undefined);
   const refused = refuseContainer(inspect, settings) ?? refuseOneOff(inspect, general);
   if (refused !== undefined) return none(refused);
@@ -40,7 +58,7 @@ export function mapContainer(facts: ContainerFacts, settings: Settings): Mapping
       meant: true,
     });
   }
-  const found = candidatesOf(facts, settings.engine.podman, {
+  const found = yield* findingCandidates(facts, settings.engine.podman, {
     declared: general.filled('port'),
     internal: internalOf(general, settings).value,
     hasAddress: facts.task !== undefined || chosenAddress(facts, general, settings)?.address !== undefined,
@@ -48,46 +66,56 @@ export function mapContainer(facts: ContainerFacts, settings: Settings): Mapping
   });
   if ('refused' in found) return none(found.refused);
 
-  const build = new ServiceBuilder(facts, settings);
-  const skipped: Skipped[] = [...found.passedOver];
-  const notes: string[] = [...found.notes, ...misspelt(inspect, variables, found.candidates)];
+  const build = new ServiceBuilder(facts, settings, notes);
+  notes.addAll(found.notes);
+  yield* notingMisspelt(inspect, variables, found.candidates, notes);
   const several = found.candidates.length > 1;
-  const reachable = found.candidates
-    .map((candidate) => ({ candidate, applied: variables.for(candidate) }))
-    .filter(({ candidate, applied }) => {
-      const { reach, text, port } = candidate;
-      if (reach.kind !== 'unpublished' || internalOf(applied, settings).value) return true;
+  const unreachable: Skipped[] = [];
+  const unwanted: Skipped[] = [];
+  const wanted: Candidate[] = [];
+  for (const candidate of found.candidates) {
+    const { reach, text, port } = candidate;
+    const applied = variables.for(candidate);
+    if (reach.kind === 'unpublished' && !internalOf(applied, settings).value) {
       const { reason, hint, set, meant } = reach;
       // What is set for one port of several must not touch the others.
       const own = several ? set.map((setting) => forPort(setting, port)) : set;
-      skipped.push(ignoredBy(candidate, applied, notes) ?? { port: text, reason, hint, set: own, meant });
-      return false;
-    });
-  const wanted = reachable.filter(({ candidate, applied }) => {
-    const reason = refusePort(candidate, applied, settings, notes);
-    if (reason !== undefined) skipped.push(reason);
-    return reason === undefined;
-  });
-  const group = isGroup(settings.naming, reachable.length + found.counted, wanted.length);
-  for (const { candidate, applied } of wanted) {
+      unreachable.push(ignoredBy(candidate, applied, notes) ?? { port: text, reason, hint, set: own, meant });
+    } else {
+      const reason = refusePort(candidate, applied, settings, notes);
+      if (reason === undefined) wanted.push(candidate);
+      else unwanted.push(reason);
+    }
+    yield;
+  }
+  const reachable = wanted.length + unwanted.length;
+  const group = isGroup(settings.naming, reachable + found.counted, wanted.length);
+  for (const candidate of wanted) {
+    if (build.isFull) break;
+    const applied = variables.for(candidate);
     const bindings = candidate.reach.kind === 'published' ? candidate.reach.bindings : [undefined];
     const internal = internalOf(applied, settings).value;
     // Inside a network there is one way in, however often the port is published.
-    for (const binding of internal ? bindings.slice(0, 1) : bindings) build.add(candidate, binding, applied, group);
+    for (const binding of internal ? bindings.slice(0, 1) : bindings) {
+      yield* build.adding(candidate, binding, applied, group);
+      yield;
+    }
   }
-  if (reachable.length === 0 && asksForPortless(general)) build.addPortless(general);
-  skipped.push(...build.skipped);
+  if (reachable === 0 && asksForPortless(general)) yield* build.addingPortless(general);
+  const skipped = [...found.passedOver, ...unreachable, ...unwanted, ...build.skipped];
   if (found.candidates.length === 0 && build.services.length === 0 && skipped.length === 0) {
     skipped.push(withoutPorts(facts, internalOf(general, settings).value));
   }
-  return { services: build.services, skipped: joinRuns(skipped), notes: unique([...notes, ...build.notes]) };
+  const joined = yield* joiningRuns(skipped);
+  if (joined.length > skippedMax) notes.add(`only the first ${skippedMax} ports that are not registered are listed`);
+  return { services: build.services, skipped: joined.slice(0, skippedMax), notes: notes.list() };
 }
 
 /** `SERVICE_REGISTER=true` or `SERVICE_PORT=0`; a port that was named and cannot be reached is another matter. */
 function asksForPortless(applied: Applied): boolean {
   if (isIgnored(applied)) return false;
   const port = applied.filled('port');
-  if (port !== undefined && port.value.split(',').some((entry) => parsePorts(entry).length > 0)) return false;
+  if (port !== undefined && parsePortList(port.value.split(','), 1).length > 0) return false;
   return applied.flag('register')?.value === true || port !== undefined;
 }
 
@@ -96,18 +124,18 @@ function isIgnored(applied: Applied): boolean {
   return ignore !== undefined && (!ignore.dotted || isTrue(ignore.value));
 }
 
-function ignoredBy(candidate: Candidate, applied: Applied, notes: string[]): Skipped | undefined {
+function ignoredBy(candidate: Candidate, applied: Applied, notes: Notes): Skipped | undefined {
   const ignore = applied.filled('ignore');
   if (ignore === undefined || !isIgnored(applied)) return undefined;
   if (!isTrue(ignore.value)) {
-    notes.push(`${ignore.source}=${ignore.value} ignores the port, as any value does; remove it to register the port`);
+    notes.add(`${ignore.source}=${ignore.value} ignores the port, as any value does; remove it to register the port`);
   }
   const reason = `ignored by ${ignore.source}`;
   return { port: candidate.text, reason, hint: `remove ${ignore.source}`, set: [], meant: true };
 }
 
 /** IGNORE and `-explicit`. */
-function refusePort(candidate: Candidate, applied: Applied, settings: Settings, notes: string[]): Skipped | undefined {
+function refusePort(candidate: Candidate, applied: Applied, settings: Settings, notes: Notes): Skipped | undefined {
   const ignored = ignoredBy(candidate, applied, notes);
   if (ignored !== undefined) return ignored;
   // Who names a port to register is explicit enough.
@@ -133,14 +161,12 @@ function withoutPorts({ inspect, owner }: ContainerFacts, internal: boolean): Sk
     meant: true,
   });
   if (owner !== undefined && !internal) {
-    const published = Object.entries(owner.NetworkSettings?.Ports ?? {}).flatMap(([key, bindings]) =>
-      (bindings ?? []).length === 0 ? [] : parsePorts(key),
-    );
+    const ports = owner.NetworkSettings?.Ports ?? {};
+    const published = parsePortList(Object.keys(ports).filter((key) => (ports[key] ?? []).length > 0));
     const name = containerName(owner);
     if (published.length > 0) {
-      const ports = published.map(({ text }) => text).join(', ');
       return skipped(
-        `set SERVICE_PORT to the port it listens on; published by ${name}, whose network it uses: ${ports}`,
+        `set SERVICE_PORT to the port it listens on; published by ${name}, whose network it uses: ${textOfPorts(published)}`,
         byLabel('SERVICE_PORT', String(published[0]!.port)),
       );
     }
@@ -158,13 +184,16 @@ function withoutPorts({ inspect, owner }: ContainerFacts, internal: boolean): Sk
 const runMin = 10;
 
 /** Media servers expose ten thousand ports at a time; nobody reads as many sentences. */
-function joinRuns(skipped: readonly Skipped[]): readonly Skipped[] {
+function* joiningRuns(skipped: readonly Skipped[]): Generator<void, readonly Skipped[]> {
   if (skipped.length < runMin) return skipped;
   const joined: Skipped[] = [];
-  for (let at = 0; at < skipped.length;) {
+  for (let at = 0; at < skipped.length && joined.length <= skippedMax;) {
     const first = skipped[at]!;
     let end = at + 1;
-    while (end < skipped.length && follows(skipped[end - 1]!, skipped[end]!)) end++;
+    while (end < skipped.length && follows(skipped[end - 1]!, skipped[end]!)) {
+      end++;
+      yield;
+    }
     if (end - at < runMin) joined.push(...skipped.slice(at, end));
     else {
       const [from, protocol] = first.port.split('/');

@@ -4,28 +4,12 @@
  */
 import { editDistance } from '../lib/index.ts';
 import type { ContainerInspect } from '../ports/index.ts';
-import type { Candidate } from './candidate.ts';
+import { type Candidate, hostPortsOf } from './candidate.ts';
 import { checkWords } from './checks.ts';
 import { labelsOf } from './facts.ts';
-import { type Applied, type Variable, type Variables, variablePrefix } from './variables.ts';
-
-/** Variables that direct the registrator and are no metadata. */
-export const controlKeys: readonly string[] = [
-  'id',
-  'name',
-  'tags',
-  'ignore',
-  'ip',
-  'network',
-  'internal',
-  'register',
-  'port',
-  'alias',
-  'token',
-  'enable_tag_override',
-  'weights_passing',
-  'weights_warning',
-];
+import type { Notes } from './notes.ts';
+import { textOfPorts } from './port.ts';
+import { type Applied, controlKeys, type Variable, type Variables, variablePrefix } from './variables.ts';
 
 /** Variables of one service that are no metadata and mean nothing either: a sentence each, with what to write. */
 export function misreadOf(applied: Applied): readonly string[] {
@@ -61,43 +45,46 @@ function twoKeys(key: string): readonly [string, string] | undefined {
   return undefined;
 }
 
-/** Notes about a container's labels and variables that are close to ours; what they do stays as it is. */
-export function misspelt(inspect: ContainerInspect, variables: Variables, ports: readonly Candidate[]): string[] {
-  const notes: string[] = [];
+/** Notes a container's labels and variables that are close to ours; what they do stays as it is. */
+export function* notingMisspelt(
+  inspect: ContainerInspect,
+  variables: Variables,
+  ports: readonly Candidate[],
+  notes: Notes,
+): Generator<void, void> {
   const service = variablePrefix.slice(0, -1);
   const written = [
     ...(inspect.Config?.Env ?? []).map((entry) => ['env', entry.split('=', 1)[0]!] as const),
     ...Object.keys(labelsOf(inspect)).map((name) => ['label', name] as const),
   ];
   for (const [origin, name] of written) {
+    yield;
     const [, word = '', rest = ''] = /^([A-Z]+)(_(?:\d+_)?[A-Z_]+)$/.exec(name) ?? [];
     const key = rest.replace(/^_(?:\d+_)?/, '').toLowerCase();
     const isOurs = controlKeys.includes(key) || key.startsWith('check_');
     if (isOurs && editDistance(word, service, 1) === 1) {
-      notes.push(`${origin} ${name} is not read; did you mean ${service}${rest}?`);
+      notes.add(`${origin} ${name} is not read; did you mean ${service}${rest}?`);
     }
   }
+  const byPort = new Set(ports.map(({ port }) => String(port)));
+  const byHostPort = new Map(ports.toReversed().flatMap((each) => hostPortsOf(each.reach).map((port) => [port, each])));
   for (const variable of variables.all()) {
+    yield;
     const { key, source, scope } = variable;
     const near = controlKeys.includes(key) ? undefined : nearest(key);
     if (key === 'tags' && variable.value.includes('{{')) {
-      notes.push(`${source} is taken as it is; for a template write ${renamed(variable, key, 'template_tags')}`);
+      notes.add(`${source} is taken as it is; for a template write ${renamed(variable, key, 'template_tags')}`);
     }
-    if (near !== undefined) notes.push(`${source} becomes metadata; did you mean ${renamed(variable, key, near)}?`);
+    if (near !== undefined) notes.add(`${source} becomes metadata; did you mean ${renamed(variable, key, near)}?`);
     if (scope.kind !== 'port' || key === 'ignore' || ports.length === 0) continue;
-    if (ports.some(({ port }) => String(port) === scope.port)) continue;
-    const meant = ports.find(({ reach }) => leadsFrom(reach, Number(scope.port)));
-    notes.push(
+    if (byPort.has(scope.port)) continue;
+    const meant = byHostPort.get(Number(scope.port));
+    notes.add(
       meant === undefined
-        ? `${source}: the container has no port ${scope.port}, only ${ports.map(({ text }) => text).join(', ')}`
+        ? `${source}: the container has no port ${scope.port}, only ${textOfPorts(ports)}`
         : `${source}: ${scope.port} is the host's port; write the container's, ${meant.port}`,
     );
   }
-  return notes;
-}
-
-function leadsFrom(reach: Candidate['reach'], hostPort: number): boolean {
-  return reach.kind === 'published' && reach.bindings.some(({ ipv4, ipv6 }) => (ipv4 ?? ipv6)?.port === hostPort);
 }
 
 /** The variable's name with another word in the place of `part`, which stands at its end. */

@@ -57,7 +57,8 @@ export function sealed<T extends ServiceDefinition>(definition: T, fedCheckIds: 
 }
 
 /** The mark of a service some agent holds; undefined when it is not ours. */
-export function ownershipOf(held: Pick<HeldService, 'meta'>): Ownership | undefined {
+export function ownershipOf(held: Pick<HeldService, 'meta' | 'isFromFile'>): Ownership | undefined {
+  if (held.isFromFile === true) return undefined;
   const { [metaKeys.engine]: engine, [metaKeys.container]: container, [metaKeys.port]: port } = held.meta;
   if (engine === undefined || container === undefined || port === undefined || container === '') return undefined;
   return { engine, container, port, digest: held.meta[metaKeys.digest] ?? '' };

@@ -2,6 +2,7 @@
  * A container port as everything here knows it, parsed once. The engine and compose write the same port in several
  * ways: `5433/tcp`, `5433`, a range `7000-7002/udp`; compose hands `expose` to the engine as it was typed.
  */
+import { portsMax } from './limits.ts';
 
 export interface ContainerPort {
   readonly port: number;
@@ -12,6 +13,8 @@ export interface ContainerPort {
 }
 
 const portMax = 65_535;
+/** Ports that a message lists. */
+const listedMax = 20;
 
 export function containerPort(port: number, protocol = 'tcp'): ContainerPort {
   return { port, protocol, text: `${port}/${protocol}` };
@@ -19,12 +22,28 @@ export function containerPort(port: number, protocol = 'tcp'): ContainerPort {
 
 /** All ports of one entry; none for what is no port, as the `0/tcp` that engines make of a range they cannot read. */
 export function parsePorts(entry: string): readonly ContainerPort[] {
-  const match = /^(\d+)(?:-(\d+))?(?:\/([a-z]+))?$/.exec(entry.trim().toLowerCase());
-  if (match === null) return [];
-  const first = Number(match[1]);
-  const last = Number(match[2] ?? first);
-  if (first < 1 || last > portMax || last < first) return [];
-  return Array.from({ length: last - first + 1 }, (_, offset) => containerPort(first + offset, match[3]));
+  return parsePortList([entry]);
+}
+
+/** The ports of several entries, but at most `max`: one short entry can name 65,535 of them. */
+export function parsePortList(entries: readonly string[], max = portsMax): ContainerPort[] {
+  const ports: ContainerPort[] = [];
+  for (const entry of entries) {
+    if (ports.length >= max) break;
+    const match = /^(\d+)(?:-(\d+))?(?:\/([a-z]{1,16}))?$/.exec(entry.trim().toLowerCase());
+    if (match === null) continue;
+    const first = Number(match[1]);
+    const last = Number(match[2] ?? first);
+    if (first < 1 || last > portMax) continue;
+    for (let port = first; port <= last && ports.length < max; port++) ports.push(containerPort(port, match[3]));
+  }
+  return ports;
+}
+
+/** A list of ports for a message. */
+export function textOfPorts(ports: readonly ContainerPort[]): string {
+  const listed = ports.slice(0, listedMax).map(({ text }) => text);
+  return listed.join(', ') + (ports.length > listedMax ? ` and ${ports.length - listedMax} more` : '');
 }
 
 /** Whether a port is one of these; media servers have ten thousand. */

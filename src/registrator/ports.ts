@@ -2,13 +2,14 @@
  * Which ports of a container may become services, and how each can be reached: through bindings of the host, directly
  * on the host (host network), at an address of its own, or only inside a network.
  */
-import type { PortBinding } from '../ports/index.ts';
+import { mapping, type PortBinding, selecting } from '../ports/index.ts';
 import { pairBindings } from './bindings.ts';
 import type { Candidate, Reach } from './candidate.ts';
 import { chooseDeclared, type Choice, type PortWishes } from './declared-port.ts';
 import { type ContainerFacts, containerName, networkModeOf, networkOwnerOf } from './facts.ts';
+import { portsMax } from './limits.ts';
 import { lanNetworksOf } from './networks.ts';
-import { type ContainerPort, isAmong, parsePorts, sortPorts } from './port.ts';
+import { type ContainerPort, isAmong, parsePortList, sortPorts } from './port.ts';
 import { byPublishing, type Skipped } from './reasons.ts';
 import { isPauseOf, notPublished, whyUnpublished, withoutNetwork } from './unpublished.ts';
 
@@ -16,9 +17,14 @@ import { isPauseOf, notPublished, whyUnpublished, withoutNetwork } from './unpub
 export type Candidates = Choice | { readonly refused: Skipped };
 
 /**
+ * The generator yields often, because a container may have tens of thousands of ports.
  * @param podman Podman leaves unpublished ports out of the runtime map, which must not look like macvlan.
  */
-export function candidatesOf(facts: ContainerFacts, podman: boolean, wishes: PortWishes): Candidates {
+export function* findingCandidates(
+  facts: ContainerFacts,
+  podman: boolean,
+  wishes: PortWishes,
+): Generator<void, Candidates> {
   const { inspect } = facts;
   const refuse = (reason: string, hint: string): Candidates => ({
     refused: { port: '', reason, hint, set: [], meant: false },
@@ -39,10 +45,17 @@ export function candidatesOf(facts: ContainerFacts, podman: boolean, wishes: Por
   }
 
   const runtime = new Map<string, readonly PortBinding[]>();
-  for (const [key, bindings] of Object.entries(network.NetworkSettings?.Ports ?? {})) {
-    for (const { text } of parsePorts(key)) runtime.set(text, [...(runtime.get(text) ?? []), ...(bindings ?? [])]);
+  const runtimePorts = network.NetworkSettings?.Ports ?? {};
+  const listed = Object.keys(runtimePorts);
+  const published: ContainerPort[] = [];
+  for (const key of listed) {
+    const bindings = runtimePorts[key] ?? [];
+    for (const port of bindings.length === 0 ? [] : parsePortList([key], portsMax + 1 - published.length)) {
+      runtime.set(port.text, [...(runtime.get(port.text) ?? []), ...bindings]);
+      published.push(port);
+    }
+    yield;
   }
-  const listed = Object.keys(network.NetworkSettings?.Ports ?? {});
   const direct = listed.length === 0 && lanNetworksOf(facts, network, podman).length > 0;
   const reachOf = (port: ContainerPort): Reach => {
     if (elsewhere !== undefined) return { kind: 'elsewhere', ...elsewhere };
@@ -59,26 +72,39 @@ export function candidatesOf(facts: ContainerFacts, podman: boolean, wishes: Por
     return { kind: 'published', bindings, because };
   };
 
-  const exposed = Object.keys(inspect.Config?.ExposedPorts ?? {}).flatMap(parsePorts);
-  const own = ownerRef === undefined ? listed.flatMap(parsePorts) : [];
-  const isPublished = ({ text }: ContainerPort): boolean => (runtime.get(text) ?? []).length > 0;
-  const lent =
-    isPauseOf(network, inspect) && !exposed.some(isPublished) ? listed.flatMap(parsePorts).filter(isPublished) : [];
-  const all = sortPorts([...exposed, ...own, ...lent, ...(facts.mesh ?? [])]);
+  const exposed = parsePortList(Object.keys(inspect.Config?.ExposedPorts ?? {}), portsMax + 1);
+  yield;
+  const own = ownerRef === undefined ? [...published, ...parsePortList(listed, portsMax + 1)] : [];
+  yield;
+  const isPublished = ({ text }: ContainerPort): boolean => runtime.has(text);
+  const lent = isPauseOf(network, inspect) && !exposed.some(isPublished) ? published : [];
+  // At the limit, published ports take precedence over those that are only exposed.
+  const known = [
+    ...new Map([...lent, ...(facts.mesh ?? []), ...own, ...exposed].map((port) => [port.text, port])).values(),
+  ];
+  yield;
+  const all = sortPorts(known.slice(0, portsMax));
+  yield;
   // On the host's network the engine drops `-p`, but it is still the user's word on which ports count.
-  const bound = mode === 'host' ? Object.keys(inspect.HostConfig?.PortBindings ?? {}).flatMap(parsePorts) : [];
+  const bound = mode === 'host' ? parsePortList(Object.keys(inspect.HostConfig?.PortBindings ?? {})) : [];
   const isBound = isAmong(bound);
   const counts = (port: ContainerPort): boolean => bound.length === 0 || isBound(port) || wishes.isNamed(port);
-  const found = sortPorts([...bound, ...all])
-    .filter(counts)
-    .map((port): Candidate => ({ ...port, reach: reachOf(port) }));
-  const unbound = all.filter((port) => !counts(port));
+  const counted = yield* selecting(sortPorts([...bound, ...all]), counts);
+  const found = yield* mapping(counted, (port): Candidate => ({ ...port, reach: reachOf(port) }));
+  const unbound = yield* mapping(
+    all.filter((port) => !counts(port)),
+    unboundPort,
+  );
   const chosen = chooseDeclared(found, wishes, reachOf, (port) => {
     return isBound(port) || (ownerRef === undefined && reachOf(port).kind === 'published');
   });
   return {
     ...chosen,
-    passedOver: [...unbound.map(unboundPort), ...chosen.passedOver],
+    passedOver: [...unbound, ...chosen.passedOver],
+    notes: [
+      ...chosen.notes,
+      ...(known.length > portsMax ? [`at most ${portsMax} ports of a container are read; the others are ignored`] : []),
+    ],
     counted: unbound.length + chosen.counted,
   };
 }

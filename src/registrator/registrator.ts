@@ -7,15 +7,17 @@
  */
 import { setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
-import type {
-  Clock,
-  ContainerInspect,
-  DockerEngine,
-  EngineEvent,
-  Logger,
-  Metrics,
-  Random,
-  Timer,
+import {
+  type Clock,
+  type ContainerInspect,
+  type DockerEngine,
+  type EngineEvent,
+  inTurns,
+  type Logger,
+  type Metrics,
+  pacer,
+  type Random,
+  type Timer,
 } from '../ports/index.ts';
 import type { RegistrationBackend } from './backend.ts';
 import { BackendLost, BackendWriter } from './backend-writer.ts';
@@ -28,7 +30,8 @@ import { type ContainerExplanation, explain, explainMapping, type Explanation, i
 import { type ContainerFacts, containerName, isRunning, networkOwnerOf, shortId } from './facts.ts';
 import { Lifecycle, type Verdict } from './lifecycle.ts';
 import { backendWords, engineWords, Link, type LinkStatus } from './links.ts';
-import { mapContainer, type Mapping } from './mapping.ts';
+import { type Mapping, mappingContainer } from './mapping.ts';
+import { Notes } from './notes.ts';
 import { notPublished } from './unpublished.ts';
 import type { DesiredService } from './service-builder.ts';
 import type { HostAddress, RegistratorOptions } from './options.ts';
@@ -44,6 +47,8 @@ const retryMaxMs = 60_000;
 const backendRetryMaxMs = 15_000;
 /** Podman's `kill` names no signal: look what became of the container after this time, ms. */
 const killLookMs = 500;
+/** Time until a service is tried again whose ID another owner holds, ms; its removal causes no event. */
+const conflictRetryMs = 5_000;
 /** Errors remembered for `status`. */
 const problemsMax = 100;
 
@@ -425,7 +430,7 @@ class Reconciler implements Registrator {
       const container = leftoverContainer(held.id, this.#options.hostname);
       if (container === undefined) continue;
       try {
-        await this.#writer.deregister(held.id);
+        if (!(await this.#writer.deregister(held.id, undefined))) continue;
         this.#logger.info('removed a leftover of another registrator', { service: held.id, container });
       } catch (error) {
         this.#logger.warn('could not remove a leftover', { service: held.id, error: (error as Error).message });
@@ -558,23 +563,25 @@ class Reconciler implements Registrator {
     if (verdict.kind === 'present') {
       this.#noteHealth(record, inspect!);
       record.facts = await this.#reader.factsOf(inspect!, record.healthyRun, verdict.note);
-      mapping = this.#map(record, record.facts, settings);
+      mapping = await this.#map(record, record.facts, settings);
     } else if (verdict.kind === 'kept') {
       const { facts } = record;
       // Kept as it is, unless there is something to say and we know how the services were made.
       if (verdict.note === undefined) mapping = undefined;
-      else if (facts !== undefined) mapping = this.#map(record, { ...facts, note: verdict.note }, settings);
+      else if (facts !== undefined) mapping = await this.#map(record, { ...facts, note: verdict.note }, settings);
       else if (this.#areMarked(record)) mapping = undefined;
     }
     const weak = verdict.kind === 'kept';
+    let recheckMs = verdict.recheckMs;
     if (mapping === undefined) {
       for (const id of this.#writer.view.ownedBy(record.id, this.#engineIds)) this.#claim(record, id, true);
     } else {
-      await this.#apply(record, mapping, weak);
+      const { hasConflict } = await this.#apply(record, mapping, weak);
+      if (hasConflict) recheckMs = Math.min(recheckMs ?? Infinity, conflictRetryMs);
     }
     this.#remember(record, verdict.kind, mapping);
     this.#link(record, inspect === undefined ? undefined : networkOwnerOf(inspect));
-    if (verdict.recheckMs !== undefined && record.timer === undefined) this.#wakeLater(record, verdict.recheckMs);
+    if (recheckMs !== undefined && record.timer === undefined) this.#wakeLater(record, recheckMs);
     this.#forgetWhenDone(record, verdict.kind, nowMs);
   }
 
@@ -585,7 +592,7 @@ class Reconciler implements Registrator {
   }
 
   /** Equal facts give equal services, so the slow look at everything costs a comparison for what has not changed. */
-  #map(record: ContainerRecord, facts: ContainerFacts, settings: Settings): Mapping {
+  async #map(record: ContainerRecord, facts: ContainerFacts, settings: Settings): Promise<Mapping> {
     const hostAddress = settings.hostAddress();
     const last = record.mapped;
     if (last?.settings === settings && isDeepStrictEqual([last.facts, last.hostAddress], [facts, hostAddress])) {
@@ -593,7 +600,7 @@ class Reconciler implements Registrator {
       record.mapped = { ...last, facts };
       return last.mapping;
     }
-    const mapping = mapContainer(facts, settings);
+    const mapping = await inTurns(this.#clock, mappingContainer(facts, settings));
     record.mapped = { facts, settings, hostAddress, mapping };
     return mapping;
   }
@@ -626,8 +633,8 @@ class Reconciler implements Registrator {
     if (status === 'healthy' || (record.facts === undefined && inherited)) record.healthyRun = run;
   }
 
-  async #apply(record: ContainerRecord, mapping: Mapping, weak: boolean): Promise<void> {
-    const problems = [...mapping.notes];
+  async #apply(record: ContainerRecord, mapping: Mapping, weak: boolean): Promise<{ hasConflict: boolean }> {
+    const found: string[] = [];
     const wanted = new Map<string, DesiredService>();
     const awaited = new Set<string>();
     for (const service of mapping.services) {
@@ -638,13 +645,27 @@ class Reconciler implements Registrator {
       }
       awaited.add(service.id);
       const other = this.#records.get(holder)?.name ?? shortId(holder);
-      problems.push(`service ID ${service.id} is held by container ${other}; give one of them another SERVICE_ID`);
+      found.push(`service ID ${service.id} is held by container ${other}; give one of them another SERVICE_ID`);
     }
-    const writing = { container: record.id, containerName: record.name, eventMs: record.eventMs };
+    const writing = {
+      container: record.id,
+      containerName: record.name,
+      eventMs: record.eventMs,
+      engines: this.#engineIds,
+      importsLeftovers: this.#options.importLeftovers,
+    };
+    // The agent in this process may respond within the same turn.
+    const paced = pacer(this.#clock);
     let failure: Error | undefined;
+    let hasConflict = false;
     for (const service of wanted.values()) {
+      await paced();
       try {
-        await this.#writer.write(writing, service, problems);
+        const conflict = await this.#writer.write(writing, service, found);
+        if (conflict === undefined) continue;
+        hasConflict = true;
+        found.push(conflict);
+        wanted.delete(service.id);
       } catch (error) {
         if (error instanceof BackendLost) throw error;
         failure ??= error as Error;
@@ -654,7 +675,8 @@ class Reconciler implements Registrator {
     for (const id of this.#writer.view.ownedBy(record.id, this.#engineIds)) {
       if (wanted.has(id) || awaited.has(id)) continue;
       if (this.#claim(record, id, false) !== undefined) continue;
-      await this.#writer.deregister(id);
+      await paced();
+      if (!(await this.#writer.deregister(id, record.id))) continue;
       this.#logger.info('deregistered', { service: id, container: record.name });
     }
     for (const id of record.claims) {
@@ -663,9 +685,13 @@ class Reconciler implements Registrator {
       for (const waiting of this.#claims.release(id, record.id)) this.#poke(waiting, true);
     }
     this.#writer.keepFed(record.id, mapping.services);
+    const notes = new Notes();
+    notes.addAll(found);
+    const problems = [...mapping.notes, ...notes.list()];
     record.problems = problems;
     this.#report(record, mapping, problems);
     if (failure !== undefined) throw failure;
+    return { hasConflict };
   }
 
   /** Says once what was left out and what was mended. */

@@ -9,12 +9,17 @@ import { byFlag, byLabel, type Setting, type Skipped } from './reasons.ts';
 import type { Settings } from './settings.ts';
 import type { Applied } from './variables.ts';
 
+/** Whether the agent itself runs in this container. */
+export function isOwnContainer(inspect: ContainerInspect, settings: Settings): boolean {
+  return settings.ownContainerIds.some((own) => own.length >= shortIdLength && inspect.Id.startsWith(own));
+}
+
 /** Why the container is left out, or undefined. */
 export function refuseContainer(inspect: ContainerInspect, settings: Settings): Skipped | undefined {
   const skip = (reason: string, hint: string, ...set: readonly Setting[]): Skipped => {
     return { port: '', reason, hint, set, meant: true };
   };
-  if (settings.ownContainerIds.some((own) => own.length >= shortIdLength && inspect.Id.startsWith(own))) {
+  if (isOwnContainer(inspect, settings)) {
     return skip('this is the container the agent itself runs in', 'nothing to set: the agent registers itself');
   }
   const name = containerName(inspect);

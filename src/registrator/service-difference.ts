@@ -6,12 +6,13 @@ import { type CheckDefinition, checkTypeOf } from '../model/index.ts';
 import type { HeldService } from './backend.ts';
 import { fedCheckId } from './checks.ts';
 import { isLoopback } from './ip.ts';
-import { controlKeys } from './misread.ts';
 import { metaKeys } from './ownership.ts';
 import { byFlag, byLabel, type Decision, type Setting } from './reasons.ts';
+import { hidden, looksSecret } from './secrets.ts';
 import type { DesiredService } from './service-builder.ts';
 import type { Settings } from './settings.ts';
 import type { Surveyed } from './survey.ts';
+import { controlKeys } from './variables.ts';
 
 export interface Finding {
   /** `service` (one side has none), `host name`, `id`, `name`, `address`, `port`, `tag`, `metadata KEY` or `check`. */
@@ -180,6 +181,10 @@ function metaOf({ surveyed, service, held }: Pair, settings: Settings): Finding[
     if (registered === portolan) return [];
     const label = `${prefixOf(surveyed, service)}${key.toUpperCase()}`;
     const finding = { what: `metadata ${key}`, registered, portolan };
+    if (portolan === '' && looksSecret(key, registered)) {
+      const because = 'it looks like a secret, and Portolan does not publish such environment variables';
+      return [{ ...finding, registered: hidden, because, set: [byLabel('SERVICE_PUBLISH_ENV', label)] }];
+    }
     if (registered !== '') {
       const because = portolan === '' ? 'no label sets it' : 'the container says otherwise';
       return [{ ...finding, because, set: [byLabel(label, registered)] }];

@@ -6,6 +6,9 @@
  *
  * No library: the one on npm wraps Go's own engine.
  */
+import { stepsPerItem, TemplateBudget, TemplateError } from './template-budget.ts';
+
+export { TemplateError };
 
 /** What a template reads. Objects are structures, where a wrong field is an error; `Map`s are maps. */
 export type TemplateValue =
@@ -17,23 +20,23 @@ export type TemplateValue =
   | ReadonlyMap<string, TemplateValue>
   | { readonly [field: string]: TemplateValue };
 
-export class TemplateError extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = 'TemplateError';
-  }
-}
-
 /** A parsed template; `render` throws TemplateError when the data does not fit. */
 export interface Template {
   readonly text: string;
-  render(document: TemplateValue): string;
+  /** @param budget shared by the templates that are limited together. */
+  render(document: TemplateValue, budget?: TemplateBudget): string;
 }
 
 /** Longest output of one template, characters: more is a runaway `range`, not a tag list. */
 const outputLengthMax = 64 * 1024;
 /** Deepest nesting of actions and parentheses. */
 const depthMax = 64;
+/** Words of one action; each command of a pipeline adds a level of recursion. */
+const wordsMax = 1_000;
+/** Characters of a search string that can be compared in one step. */
+const comparedPerStep = 32;
+/** Steps for an exception that a function catches. */
+const stepsPerException = 1_000;
 
 type Expression =
   | { readonly kind: 'literal'; readonly value: TemplateValue }
@@ -70,15 +73,16 @@ type Node =
  * Parses a template and checks its field names against `sample`, a document with every field.
  * @throws TemplateError that says what is wrong and where.
  */
-export function parseTemplate(text: string, sample: TemplateValue): Template {
+export function parseTemplate(text: string, sample: TemplateValue, parseBudget = new TemplateBudget()): Template {
+  parseBudget.spend(text.length * stepsPerItem);
   const nodes = new Parser(text).parse();
   checkFields(nodes, sample);
   return {
     text,
-    render: (document) => {
+    render: (document, budget = new TemplateBudget()) => {
       const output: string[] = [];
       let length = 0;
-      run(nodes, { dot: document, variables: [new Map([['$', document]])] }, (part) => {
+      run(nodes, { dot: document, variables: [new Map([['$', document]])], budget }, (part) => {
         length += part.length;
         if (length > outputLengthMax)
           throw new TemplateError(`the output is longer than ${outputLengthMax} characters`);
@@ -152,6 +156,9 @@ function lexAction(text: string, start: number, open: number): { words: Word[]; 
           ? `the action at character ${open + 1} is not closed; end it with }}`
           : `unexpected "${rest.slice(0, 10)}" in the action at character ${open + 1}`,
       );
+    }
+    if (words.length >= wordsMax) {
+      throw new TemplateError(`the action at character ${open + 1} has more than ${wordsMax} words`);
     }
     const spaced = /^\s/.test(match[0]);
     const [, string, number, variable, field, word, symbol] = match;
@@ -452,18 +459,22 @@ interface Scope {
   readonly dot: TemplateValue;
   /** Innermost last. */
   readonly variables: readonly Map<string, TemplateValue>[];
+  readonly budget: TemplateBudget;
 }
 
 function run(nodes: readonly Node[], outer: Scope, write: (text: string) => void): void {
-  const scope: Scope = { dot: outer.dot, variables: [...outer.variables, new Map()] };
+  const { budget } = outer;
+  budget.spend(stepsPerItem + outer.variables.length);
+  const scope: Scope = { ...outer, variables: [...outer.variables, new Map()] };
   const own = scope.variables.at(-1)!;
   for (const node of nodes) {
     switch (node.kind) {
       case 'text':
+        budget.spend(stepsPerItem + node.text.length);
         write(node.text);
         break;
       case 'print':
-        write(format(evaluate(node.value, scope)));
+        write(format(paidFor(evaluate(node.value, scope), budget)));
         break;
       case 'assign': {
         const value = evaluate(node.value, scope);
@@ -481,14 +492,18 @@ function run(nodes: readonly Node[], outer: Scope, write: (text: string) => void
         break;
       }
       case 'range': {
-        const entries = entriesOf(evaluate(node.over, scope));
+        const over = evaluate(node.over, scope);
+        if (isList(over)) budget.spend(over.length);
+        // Map keys are sorted first.
+        if (isMap(over)) for (const key of over.keys()) budget.spend(stepsPerItem + key.length);
+        const entries = entriesOf(over);
         if (entries.length === 0) run(node.otherwise, scope, write);
         for (const [key, value] of entries) {
           const [first, second] = node.names;
           const names = new Map<string, TemplateValue>();
           if (second !== undefined) names.set(first!, key).set(second, value);
           else if (first !== undefined) names.set(first, value);
-          run(node.body, { dot: value, variables: [...scope.variables, names] }, write);
+          run(node.body, { dot: value, variables: [...scope.variables, names], budget }, write);
         }
         break;
       }
@@ -500,10 +515,12 @@ function entriesOf(value: TemplateValue): readonly (readonly [TemplateValue, Tem
   if (value === undefined) return [];
   if (isMap(value)) return [...value].sort(([a], [b]) => (a < b ? -1 : 1));
   if (isList(value)) return value.map((each, index) => [index, each] as const);
-  throw new TemplateError(`range can't iterate over ${format(value)}`);
+  throw new TemplateError(`range can't iterate over ${describe(value)}`);
 }
 
 function evaluate(value: Expression, scope: Scope): TemplateValue {
+  const { budget } = scope;
+  budget.spend(stepsPerItem + scope.variables.length);
   switch (value.kind) {
     case 'literal':
       return value.value;
@@ -512,6 +529,7 @@ function evaluate(value: Expression, scope: Scope): TemplateValue {
     case 'variable':
       return scope.variables.findLast((each) => each.has(value.name))?.get(value.name);
     case 'chain': {
+      budget.spend(value.path.length * stepsPerItem);
       let at = evaluate(value.base, scope);
       for (const name of value.path) at = field(at, name);
       return at;
@@ -519,15 +537,37 @@ function evaluate(value: Expression, scope: Scope): TemplateValue {
     case 'call': {
       const definition = functions[value.name]!;
       if (definition.lazy !== undefined) return definition.lazy(value.args, (arg) => evaluate(arg, scope));
-      return definition.call(value.args.map((arg) => evaluate(arg, scope)));
+      const args = value.args.map((arg) => evaluate(arg, scope));
+      for (const arg of args) if (typeof arg !== 'object' || definition.isLookup !== true) paidFor(arg, budget);
+      return definition.call(args, budget);
     }
   }
+}
+
+/** Pays for reading the whole value, and returns it. */
+function paidFor(value: TemplateValue, budget: TemplateBudget): TemplateValue {
+  if (typeof value !== 'object') {
+    budget.spend(typeof value === 'string' ? 1 + value.length : 1);
+    return value;
+  }
+  for (const each of isMap(value) || isList(value) ? value : Object.values(value)) {
+    budget.spend(stepsPerItem);
+    paidFor(each, budget);
+  }
+  return value;
+}
+
+/** A value for an error message. Collections are only named, because they may be large. */
+function describe(value: TemplateValue): string {
+  if (typeof value !== 'object') return format(value).slice(0, 100);
+  if (isMap(value)) return 'a map';
+  return isList(value) ? 'a list' : 'a structure';
 }
 
 function field(value: TemplateValue, name: string): TemplateValue {
   if (isMap(value)) return value.get(name) ?? '';
   if (typeof value !== 'object' || isList(value)) {
-    throw new TemplateError(`can't evaluate field ${name} in ${value === undefined ? 'nil' : `"${format(value)}"`}`);
+    throw new TemplateError(`can't evaluate field ${name} in ${value === undefined ? 'nil' : `"${describe(value)}"`}`);
   }
   if (!Object.hasOwn(value, name)) {
     throw new TemplateError(`can't evaluate field ${name}; the fields here are ${Object.keys(value).join(', ')}`);
@@ -567,25 +607,28 @@ function format(value: TemplateValue): string {
 interface FunctionDefinition {
   /** Fewest and most arguments. */
   readonly args: readonly [number, number];
-  readonly call: (args: readonly TemplateValue[]) => TemplateValue;
+  /** The arguments are paid for; a function pays itself for what may exceed their size. */
+  readonly call: (args: readonly TemplateValue[], budget: TemplateBudget) => TemplateValue;
+  /** The function reads at most one element of a collection. */
+  readonly isLookup?: true;
   /** For `and` and `or`, which stop at the first argument that decides. */
   readonly lazy?: (args: readonly Expression[], evaluateArg: (arg: Expression) => TemplateValue) => TemplateValue;
 }
 
 function text(value: TemplateValue): string {
-  if (typeof value === 'object') throw new TemplateError(`expected a string, got ${format(value)}`);
+  if (typeof value === 'object') throw new TemplateError(`expected a string, got ${describe(value)}`);
   return value === undefined ? '' : String(value);
 }
 
 function integer(value: TemplateValue): number {
   if (typeof value !== 'number' || !Number.isInteger(value))
-    throw new TemplateError(`expected an integer, got ${format(value)}`);
+    throw new TemplateError(`expected an integer, got ${describe(value)}`);
   return value;
 }
 
 function list(value: TemplateValue): readonly TemplateValue[] {
   if (value === undefined) return [];
-  if (!isList(value)) throw new TemplateError(`expected a list, got ${format(value)}`);
+  if (!isList(value)) throw new TemplateError(`expected a list, got ${describe(value)}`);
   return value;
 }
 
@@ -596,39 +639,38 @@ function clamped(index: number, values: readonly TemplateValue[]): TemplateValue
   return values[Math.min(Math.max(at, 0), values.length - 1)];
 }
 
-function regexp(pattern: TemplateValue): RegExp {
-  try {
-    return new RegExp(text(pattern));
-  } catch {
-    throw new TemplateError(`bad regular expression "${text(pattern)}"`);
-  }
+function split(subject: string, separator: string, budget: TemplateBudget): string[] {
+  budget.spend((subject.length * separator.length) / comparedPerStep);
+  return subject.split(separator);
+}
+
+function join(parts: readonly string[], separator: string, budget: TemplateBudget): string {
+  budget.spend(parts.length * separator.length);
+  return parts.join(separator);
 }
 
 function compare(a: TemplateValue, b: TemplateValue): number {
   if (typeof a !== typeof b || typeof a === 'object') {
-    throw new TemplateError(`incompatible types for comparison: ${format(a)} and ${format(b)}`);
+    throw new TemplateError(`incompatible types for comparison: ${describe(a)} and ${describe(b)}`);
   }
   return a === b ? 0 : (a as string | number) < (b as string | number) ? -1 : 1;
 }
 
-function replaceFirst(n: number, old: string, replacement: string, subject: string): string {
-  if (n < 0) return subject.replaceAll(old, () => replacement);
-  let result = '';
-  let rest = subject;
-  for (let i = 0; i < n; i++) {
-    const at = rest.indexOf(old);
-    if (at < 0 || rest === '') break;
-    result += rest.slice(0, at) + replacement;
-    rest = rest.slice(at + old.length);
-  }
-  return result + rest;
+/** Go's `strings.Replace`: a negative `n` replaces every occurrence. */
+function replaceFirst(n: number, old: string, replacement: string, subject: string, budget: TemplateBudget): string {
+  const found = split(subject, old, budget);
+  const parts = old === '' ? ['', ...found, ''] : found;
+  const count = n < 0 ? parts.length : n + 1;
+  return [join(parts.slice(0, count), replacement, budget), ...parts.slice(count)].join(old);
 }
 
-function fromJson(value: unknown): TemplateValue {
+function fromJson(value: unknown, budget: TemplateBudget, depth = 0): TemplateValue {
+  budget.spend(stepsPerItem);
+  if (depth > depthMax) throw new TemplateError(`the JSON is nested deeper than ${depthMax}`);
   if (value === null) return undefined;
-  if (Array.isArray(value)) return value.map(fromJson);
+  if (Array.isArray(value)) return value.map((each) => fromJson(each, budget, depth + 1));
   if (typeof value === 'object') {
-    return new Map(Object.entries(value).map(([key, each]) => [key, fromJson(each)] as const));
+    return new Map(Object.entries(value).map(([key, each]) => [key, fromJson(each, budget, depth + 1)] as const));
   }
   return value as string | number | boolean;
 }
@@ -636,6 +678,10 @@ function fromJson(value: unknown): TemplateValue {
 const plain = (min: number, max: number, call: FunctionDefinition['call']): FunctionDefinition => ({
   args: [min, max],
   call,
+});
+const lookup = (min: number, max: number, call: FunctionDefinition['call']): FunctionDefinition => ({
+  ...plain(min, max, call),
+  isLookup: true,
 });
 const ordered = (test: (order: number) => boolean): FunctionDefinition => plain(2, 2, ([a, b]) => test(compare(a, b)));
 
@@ -647,32 +693,38 @@ const functions: Readonly<Record<string, FunctionDefinition>> = Object.assign(
       const to = end === undefined ? subject.length : integer(end);
       return subject.slice(Math.max(integer(start), 0), Math.max(to, 0));
     }),
-    sIndex: plain(2, 2, ([i, values]) => clamped(integer(i), list(values))),
-    mIndex: plain(2, 2, ([key, map]) => {
-      if (map !== undefined && !isMap(map)) throw new TemplateError(`expected a map, got ${format(map)}`);
+    sIndex: lookup(2, 2, ([i, values]) => clamped(integer(i), list(values))),
+    mIndex: lookup(2, 2, ([key, map]) => {
+      if (map !== undefined && !isMap(map)) throw new TemplateError(`expected a map, got ${describe(map)}`);
       return map?.get(text(key)) ?? '';
     }),
     toUpper: plain(1, 1, ([s]) => text(s).toUpperCase()),
     toLower: plain(1, 1, ([s]) => text(s).toLowerCase()),
-    replace: plain(4, 4, ([n, old, replacement, s]) => replaceFirst(integer(n), text(old), text(replacement), text(s))),
-    join: plain(2, 2, ([separator, values]) => list(values).map(format).join(text(separator))),
-    split: plain(2, 2, ([separator, s]) => text(s).split(text(separator))),
-    splitIndex: plain(3, 3, ([i, separator, s]) => clamped(integer(i), text(s).split(text(separator)))),
-    matchFirstElement: plain(2, 2, ([pattern, values]) => {
-      const test = regexp(pattern);
-      return list(values).find((each) => test.test(text(each))) ?? '';
+    replace: plain(4, 4, ([n, old, replacement, s], budget) =>
+      replaceFirst(integer(n), text(old), text(replacement), text(s), budget),
+    ),
+    join: plain(2, 2, ([separator, values], budget) => join(list(values).map(format), text(separator), budget)),
+    split: plain(2, 2, ([separator, s], budget) => split(text(s), text(separator), budget)),
+    splitIndex: plain(3, 3, ([i, separator, s], budget) =>
+      clamped(integer(i), split(text(s), text(separator), budget)),
+    ),
+    matchFirstElement: plain(2, 2, ([pattern, values], budget) => {
+      const matches = budget.matcher(text(pattern));
+      return list(values).find((each) => matches(text(each))) ?? '';
     }),
-    matchAllElements: plain(2, 2, ([pattern, values]) => {
-      const test = regexp(pattern);
-      return list(values).filter((each) => test.test(text(each)));
+    matchAllElements: plain(2, 2, ([pattern, values], budget) => {
+      const matches = budget.matcher(text(pattern));
+      return list(values).filter((each) => matches(text(each)));
     }),
-    jsonParse: plain(2, 2, ([json, path]) => {
-      let value: TemplateValue;
+    jsonParse: plain(2, 2, ([json, path], budget) => {
+      let parsed: unknown;
       try {
-        value = fromJson(JSON.parse(text(json)));
+        parsed = JSON.parse(text(json));
       } catch {
+        budget.spend(stepsPerException);
         return '';
       }
+      let value = fromJson(parsed, budget);
       for (const key of text(path).split('::')) {
         if (isMap(value)) value = value.get(key);
         else if (isList(value)) value = value[Number(key)];
@@ -698,12 +750,12 @@ const functions: Readonly<Record<string, FunctionDefinition>> = Object.assign(
         return value;
       },
     },
-    not: plain(1, 1, ([value]) => !truth(value)),
-    len: plain(1, 1, ([value]) => {
+    not: lookup(1, 1, ([value]) => !truth(value)),
+    len: lookup(1, 1, ([value]) => {
       if (isMap(value)) return value.size;
       return isList(value) ? value.length : text(value).length;
     }),
-    index: plain(2, Infinity, ([value, ...keys]) => {
+    index: lookup(2, Infinity, ([value, ...keys]) => {
       let at = value;
       for (const key of keys) {
         if (isMap(at)) at = at.get(text(key)) ?? '';

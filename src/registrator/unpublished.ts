@@ -5,7 +5,7 @@
 import type { ContainerInspect } from '../ports/index.ts';
 import { type ContainerFacts, containerName, ecsLabels, labelsOf, swarmLabels } from './facts.ts';
 import { ingressNetwork, onlyInternalNetworks } from './networks.ts';
-import { type ContainerPort, parsePorts } from './port.ts';
+import type { ContainerPort } from './port.ts';
 import { byLabel, byPublishing, type Skipped } from './reasons.ts';
 
 /** Everyday beginning of a reason; logged more quietly than others. */
@@ -15,7 +15,7 @@ export const notPublished = 'not published on the host';
 export function whyUnpublished(
   facts: ContainerFacts,
   network: ContainerInspect,
-  { port, text }: ContainerPort,
+  { port, protocol, text }: ContainerPort,
 ): Omit<Skipped, 'port'> {
   const { inspect } = facts;
   const internally = byLabel(
@@ -36,12 +36,12 @@ export function whyUnpublished(
     };
   }
   if (onlyInternalNetworks(facts)) {
-    const asked = Object.keys(inspect.HostConfig?.PortBindings ?? {}).flatMap(parsePorts);
+    const asked = inspect.HostConfig?.PortBindings ?? {};
     return {
       reason: `${notPublished}: its network is internal, where nothing is published`,
       hint: 'attach it to another network, too, or set SERVICE_INTERNAL=true for callers on the same network',
       set: [internally, ignore],
-      meant: !asked.some((each) => each.text === text),
+      meant: !Object.hasOwn(asked, text) && !(protocol === 'tcp' && Object.hasOwn(asked, port)),
     };
   }
   const labels = labelsOf(inspect);

@@ -6,6 +6,15 @@
  */
 import type { ContainerInspect } from '../ports/index.ts';
 import { labelsOf } from './facts.ts';
+import {
+  shortValueLengthMax,
+  valueLengthMax,
+  variableNameLengthMax,
+  variablesMax,
+  variablesSizeMax,
+} from './limits.ts';
+import type { Notes } from './notes.ts';
+import { looksSecret, withoutUrlPasswords } from './secrets.ts';
 
 export interface Variable {
   readonly key: string;
@@ -33,20 +42,142 @@ export interface PortRef {
 
 export const variablePrefix = 'SERVICE_';
 
+/** Variables that direct the registrator and are no metadata. */
+export const controlKeys: readonly string[] = [
+  'id',
+  'name',
+  'tags',
+  'ignore',
+  'ip',
+  'network',
+  'internal',
+  'register',
+  'port',
+  'alias',
+  'token',
+  'publish_env',
+  'enable_tag_override',
+  'weights_passing',
+  'weights_warning',
+];
+
+/** Keys whose values are repeated in the IDs, checks and explanations of every port. */
+const shortKeys: readonly string[] = ['id', 'ip', 'port', 'network', 'ignore', 'publish_env'];
+
+export function isMetadataKey(key: string): boolean {
+  return !controlKeys.includes(key) && !key.startsWith('check_') && !key.startsWith('template_');
+}
+
+/** The environment variables that the container publishes although they look like secrets. Only a label can say so. */
+export function publishedEnvOf(inspect: ContainerInspect, namespace: string): ReadonlySet<string> {
+  const labels = labelsOf(inspect);
+  const names =
+    labels[`${namespace}.publish.env`] ??
+    labels[`${namespace}.publish_env`] ??
+    labels[`${namespace}.publish-env`] ??
+    labels[`${variablePrefix}PUBLISH_ENV`] ??
+    '';
+  if (names.length > shortValueLengthMax) return new Set();
+  return new Set(
+    unquoted(names)
+      .split(',')
+      .map((name) => name.trim()),
+  );
+}
+
+/** Reads the variables of a container, without secrets and within the limits. The generator yields after each variable. */
+export function* readingVariables(
+  inspect: ContainerInspect,
+  namespace: string,
+  notes: Notes,
+): Generator<void, Variables> {
+  const published = publishedEnvOf(inspect, namespace);
+  const variables: Variable[] = [];
+  for (const entry of inspect.Config?.Env ?? []) {
+    const at = entry.indexOf('=');
+    if (at < 0 || !entry.startsWith(variablePrefix)) continue;
+    const variable = legacyVariable('env', entry.slice(0, at), entry.slice(at + 1));
+    yield;
+    if (isTooLong(variable, notes)) continue;
+    if (published.has(variable.name)) variables.push(variable);
+    else if (!isMetadataKey(variable.key)) variables.push(withoutPassword(variable));
+    else if (!looksSecret(variable.key, variable.value)) variables.push(variable);
+    else {
+      notes.add(
+        `${variable.source} looks like a secret and is not published as metadata; to publish it, add the label SERVICE_PUBLISH_ENV=${variable.name}`,
+      );
+    }
+  }
+  const labels = labelsOf(inspect);
+  const names = Object.keys(labels).sort().reverse();
+  for (const prefix of [variablePrefix, `${namespace}.`]) {
+    for (const name of names) {
+      if (!name.startsWith(prefix)) continue;
+      const value = labels[name]!;
+      const variable =
+        prefix === variablePrefix ? legacyVariable('label', name, value) : dottedVariable(namespace, name, value);
+      if (!isTooLong(variable, notes)) variables.push(variable);
+      yield;
+    }
+  }
+  return new Variables(withinLimits(variables, notes));
+}
+
+function isTooLong({ key, name, value, source }: Variable, notes: Notes): boolean {
+  const lengthMax = shortKeys.includes(key) ? shortValueLengthMax : valueLengthMax;
+  if (name.length > variableNameLengthMax) {
+    notes.add(`${source.slice(0, 64)}…: ignored, the name is longer than ${variableNameLengthMax} characters`);
+  } else if (value.length > lengthMax) {
+    notes.add(`${source}: ignored, the value is longer than ${lengthMax} characters`);
+  } else return false;
+  return true;
+}
+
+/** A check may need the password in its command, body or headers, which are not published. */
+function withoutPassword(variable: Variable): Variable {
+  const isPrivate = variable.key.startsWith('check_') && !/_(?:name|notes)$/.test(variable.key);
+  return isPrivate ? variable : { ...variable, value: withoutUrlPasswords(variable.value) };
+}
+
+/** Keeps control keys first, then checks and templates, then metadata; within each group, those that take precedence. */
+function withinLimits(variables: readonly Variable[], notes: Notes): readonly Variable[] {
+  const groups: Variable[][] = [[], [], []];
+  for (const variable of variables.toReversed()) {
+    groups[controlKeys.includes(variable.key) ? 0 : isMetadataKey(variable.key) ? 2 : 1]!.push(variable);
+  }
+  const kept = new Set<Variable>();
+  let size = 0;
+  for (const variable of groups.flat()) {
+    if (kept.size === variablesMax || size + sizeOf(variable) > variablesSizeMax) continue;
+    size += sizeOf(variable);
+    kept.add(variable);
+  }
+  if (kept.size === variables.length) return variables;
+  notes.addImportant(
+    `a container may have at most ${variablesMax} SERVICE_ variables with ${variablesSizeMax} characters in total; ${variables.length - kept.size} are ignored`,
+  );
+  return variables.filter((variable) => kept.has(variable));
+}
+
+function sizeOf({ name, value }: Variable): number {
+  return name.length + value.length;
+}
+
 /** The variables of one container. */
 export class Variables {
   readonly #variables: readonly Variable[];
+  readonly #scoped: readonly Variable[];
+  /** `80/` or `80/tcp` for each port that a variable names. */
+  readonly #namedPorts = new Set<string>();
+  /** The last result of {@link for}; the ports of a range share it. */
+  #last: { readonly scoped: readonly Variable[]; readonly applied: Applied } | undefined;
 
-  constructor(inspect: ContainerInspect, namespace: string) {
-    const variables: Variable[] = [];
-    for (const entry of inspect.Config?.Env ?? []) {
-      const at = entry.indexOf('=');
-      if (at > 0) addLegacy(variables, 'env', entry.slice(0, at), entry.slice(at + 1));
-    }
-    const labels = Object.entries(labelsOf(inspect)).sort(([a], [b]) => (a < b ? 1 : -1));
-    for (const [key, value] of labels) addLegacy(variables, 'label', key, value);
-    for (const [key, value] of labels) addDotted(variables, namespace, key, value);
+  constructor(variables: readonly Variable[]) {
     this.#variables = variables;
+    this.#scoped = variables.filter(({ scope }) => scope.kind !== 'all');
+    for (const { key, scope } of variables) {
+      if (scope.kind === 'port' && key !== 'ignore') this.#namedPorts.add(`${scope.port}/${scope.protocol}`);
+    }
   }
 
   all(): readonly Variable[] {
@@ -54,14 +185,17 @@ export class Variables {
   }
 
   /** Whether one of them wants something of this very port. */
-  areAbout(port: PortRef): boolean {
-    return this.#variables.some(
-      ({ key, scope }) => scope.kind === 'port' && key !== 'ignore' && rankOf(scope, port) >= 0,
-    );
+  areAbout({ port, protocol }: PortRef): boolean {
+    return this.#namedPorts.has(`${port}/`) || this.#namedPorts.has(`${port}/${protocol}`);
   }
 
   /** What applies to `port`, key → variable; undefined asks for the general ones only (portless services). */
   for(port: PortRef | undefined): Applied {
+    const scoped = this.#scoped.filter(({ scope }) => rankOf(scope, port) >= 0);
+    const last = this.#last;
+    if (last?.scoped.length === scoped.length && scoped.every((each, index) => each === last.scoped[index])) {
+      return last.applied;
+    }
     const best = new Map<string, { variable: Variable; rank: number }>();
     for (const variable of this.#variables) {
       const rank = rankOf(variable.scope, port);
@@ -69,7 +203,9 @@ export class Variables {
       const known = best.get(variable.key);
       if (known === undefined || rank >= known.rank) best.set(variable.key, { variable, rank });
     }
-    return new Applied(new Map([...best].map(([key, { variable }]) => [key, variable])));
+    const applied = new Applied(new Map([...best].map(([key, { variable }]) => [key, variable])));
+    this.#last = { scoped, applied };
+    return applied;
   }
 }
 
@@ -100,6 +236,13 @@ export class Applied {
   all(): Iterable<Variable> {
     return this.#byKey.values();
   }
+
+  /** Characters of all names and values. */
+  get size(): number {
+    let size = 0;
+    for (const variable of this.#byKey.values()) size += sizeOf(variable);
+    return size;
+  }
 }
 
 /** `false`, `0`, `no`, `off` and nothing are false, everything else is true. */
@@ -121,23 +264,21 @@ function rankOf(scope: Scope, port: PortRef | undefined): number {
   return scope.protocol === port.protocol ? 3 : -1;
 }
 
-function addLegacy(into: Variable[], origin: 'env' | 'label', name: string, value: string): void {
-  if (!name.startsWith(variablePrefix)) return;
+function legacyVariable(origin: 'env' | 'label', name: string, value: string): Variable {
   const rest = name.slice(variablePrefix.length).toLowerCase();
-  into.push({ ...scoped(rest, '_'), value: unquoted(value), name, source: `${origin} ${name}`, dotted: false });
+  return { ...scoped(rest, '_'), value: unquoted(value), name, source: `${origin} ${name}`, dotted: false };
 }
 
-function addDotted(into: Variable[], namespace: string, name: string, value: string): void {
-  if (!name.startsWith(`${namespace}.`)) return;
+function dottedVariable(namespace: string, name: string, value: string): Variable {
   const { key, scope } = scoped(name.slice(namespace.length + 1).toLowerCase(), '.');
-  into.push({
+  return {
     key: key.replaceAll(/[.-]/g, '_'),
     scope,
     value: unquoted(value),
     name,
     source: `label ${name}`,
     dotted: true,
-  });
+  };
 }
 
 /**

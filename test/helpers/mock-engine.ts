@@ -61,6 +61,14 @@ export class MockEngine {
     this.#emit('destroy', inspect);
   }
 
+  setPaused(reference: string, isPaused: boolean): void {
+    const inspect = this.#find(reference);
+    if (inspect === undefined) throw new Error(`there is no container ${reference}`);
+    const state = { ...inspect.State, Status: isPaused ? 'paused' : 'running', Paused: isPaused };
+    this.#containers.set(inspect.Id, { ...inspect, State: state });
+    this.#emit(isPaused ? 'pause' : 'unpause', inspect);
+  }
+
   removeAll(): void {
     for (const id of this.#containers.keys()) this.remove(id);
   }

@@ -14,7 +14,7 @@ import type { Schema, Spec } from '../../../src/config/schema.ts';
 import { idleKeys } from '../../../src/config/without-effect.ts';
 import { checkWords } from '../../../src/registrator/checks.ts';
 import { checkLabelHelp, checkOptionHelp, labelHelp } from '../../../src/registrator/label-help.ts';
-import { controlKeys } from '../../../src/registrator/misread.ts';
+import { controlKeys } from '../../../src/registrator/variables.ts';
 
 /** Keys of definitions, which have tables of their own. */
 const definitions = ['service', 'services', 'check', 'checks', 'watches', 'registrator', 'sidecar_service'];

@@ -6,6 +6,7 @@ import { sleep } from '../../../src/ports/index.ts';
 import type {
   ContainerFacts,
   HeldService,
+  Holders,
   RegistrationBackend,
   RegistratorOptions,
 } from '../../../src/registrator/index.ts';
@@ -179,11 +180,21 @@ export class FakeBackend implements RegistrationBackend {
   }
 
   get writes(): string[] {
-    return this.log.filter((line) => line !== 'list');
+    return this.log.filter((line) => line !== 'list' && line !== 'lookup');
   }
 
   list(): Promise<ReadonlyMap<string, HeldService>> {
     return this.#request('list', () => new Map(this.services));
+  }
+
+  holders(serviceId: string, checkIds: readonly string[]): Promise<Holders> {
+    return this.#request('lookup', () => {
+      const checks = new Map<string, string>();
+      for (const [id, held] of this.services) {
+        for (const checkId of checkIds) if (held.checks.has(checkId)) checks.set(checkId, id);
+      }
+      return { service: this.services.get(serviceId), checks };
+    });
   }
 
   register(definition: ServiceDefinition): Promise<void> {
