@@ -1,8 +1,10 @@
 /**
  * `/v1/agent/timeline`: what happened on this host, oldest first, for the page and for scripts. `container` and `since`
- * (ms since 1970) narrow it. Outputs of checks can tell much, so reading it takes `agent:read`.
+ * (ms since 1970) narrow it. Reading it takes `agent:read`; events of services and checks are filtered like their lists.
  */
 import type { TimelineEvent } from '../../model/index.ts';
+import type { Authorizer } from '../../server/index.ts';
+import { authorize } from '../agent-acl.ts';
 import { type Answer, HttpError, json } from '../answer.ts';
 import type { Api } from '../api.ts';
 import { newIndex } from '../local-index.ts';
@@ -18,13 +20,21 @@ export function agentTimelineEndpoints(api: Api): readonly Endpoint[] {
   return [{ pattern: '/v1/agent/timeline', methods: { GET: (request) => readTimeline(api, request) } }];
 }
 
+function mayRead(authorizer: Authorizer, event: TimelineEvent, nodeName: string): boolean {
+  if (event.service !== '') return authorizer.may('service:read', event.service);
+  return event.kind !== 'turned' || authorizer.may('node:read', nodeName);
+}
+
 async function readTimeline(api: Api, request: ApiRequest): Promise<Answer> {
   const { timeline } = api.agent;
   if (timeline === undefined) throw new HttpError(404, 'This agent keeps no timeline');
   const since = request.query.get('since');
   if (!/^\d{0,15}$/.test(since)) throw new HttpError(400, 'Invalid since: give milliseconds since 1970');
   const index = await newIndex(api, request, [timeline]);
-  const events = timeline.read({ since: Number(since), container: request.query.get('container') });
+  const authorizer = await authorize(api, request);
+  const events = timeline
+    .read({ since: Number(since), container: request.query.get('container') })
+    .filter((event) => authorizer === null || mayRead(authorizer, event, api.agent.nodeName));
   const view: TimelineView = { events };
   return json(request, view, [index]);
 }

@@ -16,6 +16,7 @@ import { metaHeaders, parseReadOptions, parseTarget, readSignal, readWithMeta } 
 import type { ApiRequest } from '../request.ts';
 import type { RoutePattern } from '../route-permissions.ts';
 import type { Endpoint, HandlersOf } from '../routes.ts';
+import { requireIntentionWrite } from './intention-access.ts';
 
 const intentionBody = struct<Intention>({
   ID: ['ID', string],
@@ -204,9 +205,8 @@ async function removeExact(api: Api, request: ApiRequest): Promise<Answer> {
   const ends = exactEnds(request);
   const { Intentions } = await api.caller.call('Intention.List', target);
   const found = Intentions.find((one) => sameEnds(one, ends));
-  if (found !== undefined) {
-    await api.caller.call('Intention.Apply', { ...target, Op: 'delete', Intention: { ID: found.ID } });
-  }
+  if (found === undefined) await requireIntentionWrite(api, target, ends.DestinationName);
+  else await api.caller.call('Intention.Apply', { ...target, Op: 'delete', Intention: { ID: found.ID } });
   return json(request, true);
 }
 

@@ -11,6 +11,7 @@ import type { Api } from '../api.ts';
 import type { ApiRequest } from '../request.ts';
 import type { RouteWith } from '../route-permissions.ts';
 import type { Endpoint, Handler } from '../routes.ts';
+import { redactedCommandLine } from './command-line.ts';
 
 /** Length of a profile that is not asked for by `seconds`. */
 const profileSecondsDefault = 30;
@@ -23,7 +24,7 @@ heap       figures of the heap and its spaces (JSON)
 goroutine  what the process waits for, by kind
 profile    CPU profile of ?seconds=30 (.cpuprofile)
 trace      the same, of ?seconds=1
-cmdline    the command line
+cmdline    the command line, without values that can be secret
 `;
 
 export function profilingEndpoints(api: Api): readonly Endpoint[] {
@@ -59,7 +60,7 @@ export function profilingEndpoints(api: Api): readonly Endpoint[] {
       download(JSON.stringify({ heap: getHeapStatistics(), spaces: getHeapSpaceStatistics() })),
     ),
     get('/debug/pprof/goroutine', () => text(200, waitingFor())),
-    get('/debug/pprof/cmdline', () => text(200, process.argv.join('\0'))),
+    get('/debug/pprof/cmdline', () => text(200, redactedCommandLine(process.argv).join('\0'))),
     get('/debug/pprof/profile', (request) => profile(request, profileSecondsDefault)),
     get('/debug/pprof/trace', (request) => profile(request, traceSecondsDefault)),
   ];

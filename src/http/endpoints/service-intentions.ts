@@ -12,6 +12,7 @@ import { inTurns } from '../../ports/index.ts';
 import type { Header } from '../answer.ts';
 import type { Api } from '../api.ts';
 import { metaHeaders, type ReadOptions } from '../read-options.ts';
+import { requireIntentionWrite } from './intention-access.ts';
 
 interface Read {
   /** The intentions of each entry. */
@@ -48,7 +49,10 @@ export async function setIntentionsTo(
   wanted: ReturnType<typeof intentionsOf>,
 ): Promise<void> {
   const { Intentions } = await api.caller.call('Intention.List', target);
-  for (const change of changesTo(intentionsTo(name, Intentions), wanted)) {
+  const changes = [...changesTo(intentionsTo(name, Intentions), wanted)];
+  // The list is filtered, so a token without rights also finds nothing to change.
+  if (changes.length === 0) await requireIntentionWrite(api, target, name);
+  for (const change of changes) {
     await api.caller.call('Intention.Apply', { ...target, ...change });
   }
 }

@@ -1,0 +1,40 @@
+import { expect, expectTypeOf, test } from 'vitest';
+import { redactedCommandLine } from '../../../src/http/endpoints/command-line.ts';
+import { requireDeclared } from '../../../src/http/route-permissions.ts';
+import type { Endpoint, Handler } from '../../../src/http/routes.ts';
+import { openCalls } from '../../../src/server/acl/guards.ts';
+import { callPermissions, insecureMethods, serverMethods } from '../../../src/server/index.ts';
+
+test('an endpoint with an undeclared pattern or method is a type error', () => {
+  expectTypeOf<{ pattern: '/v1/agent/self'; methods: { GET: Handler } }>().toExtend<Endpoint>();
+  expectTypeOf<{ pattern: '/v1/agent/self'; methods: { PUT: Handler } }>().not.toExtend<Endpoint>();
+  expectTypeOf<{ pattern: '/v1/new'; methods: { GET: Handler } }>().not.toExtend<Endpoint>();
+});
+
+test('registration refuses an undeclared pattern or method', () => {
+  expect(() => requireDeclared('/v1/agent/self', ['GET'])).not.toThrow();
+  expect(() => requireDeclared('/v1/agent/self', ['GET', 'PATCH'])).toThrow(
+    'PATCH /v1/agent/self declares no permission',
+  );
+  expect(() => requireDeclared('/v1/new', ['GET'])).toThrow('GET /v1/new declares no permission');
+});
+
+test('every RPC method on every listener declares a permission', () => {
+  const served = [...Object.keys(serverMethods), ...Object.keys(insecureMethods), 'Snapshot.Save', 'Snapshot.Restore'];
+  expect(Object.keys(callPermissions).sort()).toEqual(served.sort());
+});
+
+test('an RPC method without a guard declares no rights', () => {
+  expect([...openCalls].filter((method) => 'rights' in callPermissions[method])).toEqual([]);
+});
+
+test.each([
+  ['-dev -node web -data-dir=/data', '-dev -node web -data-dir=/data'],
+  ['-encrypt KEY --encrypt=KEY', '-encrypt <hidden> --encrypt=<hidden>'],
+  ['-hcl a="b" -hcl=a="b" -node=web', '-hcl <hidden> -hcl=<hidden> -node=web'],
+  ['-retry-join secret_access_key=x -docker-host=tcp://u:p@h', '-retry-join <hidden> -docker-host=<hidden>'],
+  ['-node=web stray', '-node=web <hidden>'],
+])('the command line %s is shown as %s', (given, shown) => {
+  const argv = `node portolan.js agent ${given}`.split(' ');
+  expect(redactedCommandLine(argv).join(' ')).toBe(`node portolan.js agent ${shown}`);
+});
