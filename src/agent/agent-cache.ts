@@ -3,6 +3,9 @@
  * as somebody reads the entry, so a read costs no call to a server and is as new as the last write. Two kinds of reads
  * cannot block on a server; of them the last answer is kept, and the reader says how old it may be. Readers that come
  * while an entry is fetched share that fetch.
+ *
+ * With ACLs, an entry is valid only for the rights that it was fetched with. Every read resolves its token, and a blocking
+ * read does so again after the wait.
  */
 import {
   type CacheControl,
@@ -17,6 +20,8 @@ import {
   type QueryOptions,
 } from '../model/index.ts';
 import { type Clock, type Metrics, type Random, sleep, type Timer } from '../ports/index.ts';
+import { type Authorizer, callPermissions } from '../server/index.ts';
+import { isBlocked } from './acl.ts';
 
 /** How an entry is kept: fresh by itself, or as it was fetched. */
 type Kind = 'refreshed' | 'kept';
@@ -57,6 +62,8 @@ export interface AgentCacheLimits {
 
 export interface AgentCacheOptions {
   readonly caller: NamedCaller;
+  /** The current rights of a token, which are null while the servers have ACLs off. Omitted without ACLs. */
+  readonly resolveToken?: (secret: string) => Promise<Authorizer | null>;
   readonly clock: Clock;
   readonly random: Random;
   readonly metrics: Metrics;
@@ -69,9 +76,18 @@ export interface AgentCacheOptions {
 /** Any reply of a cached call; which one it is, the entry's method says. */
 type Reply = CallReply<CachedCall>;
 
+/** What a token resolves to. `unresolved` is a token that this datacenter rejects, such as a deleted one. */
+type Rights = Authorizer | null | 'unresolved';
+
+/** Ends the readers of an entry whose token has other rights now. */
+class RightsChanged extends Error {}
+
 interface Entry {
   readonly key: string;
   readonly kind: Kind;
+  /** The token whose rights are checked; null for an entry that needs no check. */
+  readonly token: string | null;
+  rights: Authorizer | null;
   readonly fetch: (options: QueryOptions, signal: AbortSignal) => Promise<Reply>;
   /** Aborted when the entry is dropped. */
   readonly dropped: AbortController;
@@ -109,11 +125,9 @@ export class AgentCache implements CachedCaller {
     signal?: AbortSignal,
   ): Promise<CachedReply<M>> {
     if (this.#stopped) throw stopped();
-    const entry = this.#entryOf(method, request);
-    const answer =
-      entry.kind === 'refreshed'
-        ? await this.#readRefreshed(entry, request, signal)
-        : await this.#readKept(entry, control);
+    const answer = this.#isChecked(method)
+      ? await this.#readAuthorized(method, request, control, signal)
+      : await this.#readEntry(this.#entryOf(keyOf(method, request), method, request, null), request, control, signal);
     this.#options.metrics.count(['cache', method, answer.hit ? 'hit' : 'miss']);
     // The key holds the method, so the entry's replies are of its kind.
     return { ...answer, reply: answer.reply };
@@ -150,8 +164,58 @@ export class AgentCache implements CachedCaller {
     for (const entry of this.#entries.values()) this.#drop(entry, stopped());
   }
 
-  #entryOf<M extends CachedCall>(method: M, request: CallRequest<M>): Entry {
+  /** Where the entry cannot be used, the servers answer: they also know tokens that are local to another datacenter. */
+  async #readAuthorized<M extends CachedCall>(
+    method: M,
+    request: CallRequest<M>,
+    control: CacheControl,
+    signal: AbortSignal | undefined,
+  ): Promise<CachedReply<CachedCall>> {
     const key = keyOf(method, request);
+    const { Token = '', MinQueryIndex = 0 }: QueryOptions = request;
+    const uncached = async (sent: CallRequest<M>): Promise<CachedReply<CachedCall>> => {
+      const reply = (await this.#options.caller.call(method, sent, signal)) as Reply;
+      return { reply, hit: false, ageMs: 0 };
+    };
+    const rights = await this.#revalidate(key, Token);
+    if (rights === 'unresolved') return await uncached(request);
+    const entry = this.#entryOf(key, method, request, rights);
+    try {
+      const answer = await this.#readEntry(entry, request, control, signal);
+      if (answer.hit || MinQueryIndex === 0) return answer;
+      await this.#revalidate(key, Token);
+      if (!entry.dropped.signal.aborted) return answer;
+    } catch (error) {
+      if (!(entry.dropped.signal.reason instanceof RightsChanged)) throw error;
+    }
+    return await uncached({ ...request, MinQueryIndex: undefined });
+  }
+
+  #isChecked(method: CachedCall): boolean {
+    return this.#options.resolveToken !== undefined && callPermissions[method].kind !== 'public';
+  }
+
+  /** Resolves the token and drops its entry if the rights have changed. Equal rights resolve to the same object. */
+  async #revalidate(key: string, token: string): Promise<Rights> {
+    const rights = (await this.#options.resolveToken?.(token).catch((): Rights => 'unresolved')) ?? null;
+    if (this.#stopped) throw stopped();
+    const entry = this.#entries.get(key);
+    if (entry === undefined || entry.rights === rights) return rights;
+    if (rights !== 'unresolved' && isUnrestricted(rights)) entry.rights = rights;
+    else this.#drop(entry, new RightsChanged());
+    return rights;
+  }
+
+  #readEntry(
+    entry: Entry,
+    request: QueryOptions,
+    control: CacheControl,
+    signal: AbortSignal | undefined,
+  ): Promise<CachedReply<CachedCall>> {
+    return entry.kind === 'refreshed' ? this.#readRefreshed(entry, request, signal) : this.#readKept(entry, control);
+  }
+
+  #entryOf<M extends CachedCall>(key: string, method: M, request: CallRequest<M>, rights: Authorizer | null): Entry {
     const nowMs = this.#options.clock.monotonicMs();
     let entry = this.#entries.get(key);
     if (entry === undefined) {
@@ -160,6 +224,8 @@ export class AgentCache implements CachedCaller {
       entry = {
         key,
         kind: kinds[method],
+        token: this.#isChecked(method) ? (request.Token ?? '') : null,
+        rights,
         fetch: (options, signal) => caller.call(method, { ...wanted, ...options }, signal) as Promise<Reply>,
         dropped: new AbortController(),
         waiters: new Set(),
@@ -206,7 +272,7 @@ export class AgentCache implements CachedCaller {
       await this.#fetch(entry, {});
       return { reply: entry.value!.reply, hit: false, ageMs: 0 };
     } catch (error) {
-      if (value === null) this.#drop(entry, error as Error);
+      if (value === null || isBlocked(error as Error)) this.#drop(entry, error as Error);
       else if (ageMs < (control.staleIfErrorMs ?? 0)) return { reply: value.reply, hit: true, ageMs };
       throw error;
     }
@@ -297,13 +363,15 @@ export class AgentCache implements CachedCaller {
       try {
         await this.#waitForTurn(entry);
         const reply = await entry.fetch({ ...options, MinQueryIndex, MaxQueryTime: refreshWaitNs }, signal);
+        if (entry.token !== null) await this.#revalidate(entry.key, entry.token);
+        if (signal.aborted) return;
         failures = 0;
         this.#store(entry, reply);
         if (entry.value!.index <= MinQueryIndex) pauseMs = idlePauseMs;
       } catch (error) {
         if (signal.aborted) return;
-        // Of a token that is gone nothing may be read any more.
-        if (String(error).includes('ACL not found')) return this.#drop(entry, error as Error);
+        // A token that the servers refuse must not read the old value either.
+        if (isBlocked(error as Error)) return this.#drop(entry, error as Error);
         entry.lostContactMs ??= clock.monotonicMs();
         pauseMs = Math.min(retryMsMax, retryMs * 2 ** failures++) * (0.5 + random.next() / 2);
       }
@@ -322,6 +390,14 @@ export class AgentCache implements CachedCaller {
     entry.bucketFullMs = Math.max(nowMs, entry.bucketFullMs) + fetchMs;
     if (delayMs > 0) await sleep(clock, delayMs, entry.dropped.signal);
   }
+}
+
+/** `down_policy = "allow"` grants these rights during an outage, which must not empty the cache. */
+function isUnrestricted(rights: Authorizer | null): boolean {
+  return (
+    rights === null ||
+    (['node:write', 'service:write', 'intention:write'] as const).every((right) => rights.mayAll(right))
+  );
 }
 
 function wake({ waiters }: Entry): void {

@@ -381,6 +381,7 @@ class RunningAgent {
 
     const cache = new AgentCache({
       caller: side.caller,
+      ...(config.acl.enabled ? { resolveToken: async (secret: string) => await side.resolveToken(secret) } : {}),
       clock,
       random,
       metrics,

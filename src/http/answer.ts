@@ -71,6 +71,8 @@ export class Body {
 export interface Sink {
   /** False once the client reads slower than lines come: the caller should leave lines out. */
   write(text: string): boolean;
+  /** Ends the stream and closes its connection. */
+  close(): void;
 }
 
 export interface Answer {

@@ -7,7 +7,7 @@ import type { Api } from './api.ts';
 import type { Dispatch } from './dispatch.ts';
 import { apiEndpoints, profilingEndpoints, requireDebug, uiEndpoints } from './endpoints/index.ts';
 import { redirect, treeMethod } from './go-rules.ts';
-import type { ApiRequest } from './request.ts';
+import { reauthorizing, type RouteGuard } from './reauthorize.ts';
 import { requireDeclared } from './route-permissions.ts';
 import type { Endpoint } from './routes.ts';
 
@@ -19,14 +19,9 @@ interface Parts {
 }
 
 /** @throws Error if the endpoint has a method without a declared permission. */
-function register(
-  app: FastifyInstance,
-  dispatch: Dispatch,
-  endpoint: Endpoint,
-  guard?: (request: ApiRequest) => Promise<void>,
-): void {
+function register(app: FastifyInstance, dispatch: Dispatch, endpoint: Endpoint, guard?: RouteGuard): void {
   requireDeclared(endpoint.declaredAs ?? endpoint.pattern, Object.keys(endpoint.methods));
-  dispatch.route(app, endpoint, guard);
+  dispatch.route(app, guard === undefined ? endpoint : reauthorizing(endpoint, guard), guard);
 }
 
 /** `/v1/`. */
@@ -50,7 +45,7 @@ export const uiPlugin: FastifyPluginCallback<Parts> = (app, { api, dispatch }, d
 
 /** `/debug/pprof/`. */
 export const profilingPlugin: FastifyPluginCallback<Parts> = (app, { api, dispatch }, done) => {
-  app.addHook('preHandler', ({ asked }) => requireDebug(api, asked));
-  for (const endpoint of profilingEndpoints(api)) register(app, dispatch, endpoint);
+  const guard: RouteGuard = (request) => requireDebug(api, request);
+  for (const endpoint of profilingEndpoints(api)) register(app, dispatch, endpoint, guard);
   done();
 };

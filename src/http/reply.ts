@@ -181,6 +181,7 @@ export class ReplyWriter {
         response.write(line);
         return true;
       },
+      close: () => hangUp(response),
     });
     let streaming = true;
     const end = (): void => {

@@ -63,7 +63,7 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
     requireDatacenter(endpoint, request);
     requireAcl();
     await require(request.Token, 'acl:read');
-    return await queries.run(
+    const response = await queries.run(
       request,
       (watch) => {
         const { index, result } = wanted(watch);
@@ -71,6 +71,8 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
       },
       signal,
     );
+    await require(request.Token, 'acl:read');
+    return response;
   };
 
   return {
@@ -79,18 +81,20 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
     'Catalog.ServiceList': async (request, signal) => {
       requireDatacenter(endpoint, request);
       await resolver.learn(request.Token ?? '');
-      return await queries.run(
+      // An unknown token is refused before the query waits.
+      resolver.resolve(request.Token ?? '');
+      const { names, ...meta } = await queries.run(
         request,
         (watch) => {
-          const authorizer = resolver.resolve(request.Token ?? '');
           const { index, result } = store.services(watch);
-          const names = [...result]
-            .map(([name]) => name)
-            .filter((name) => authorizer?.may('service:read', name) !== false);
-          return { ...queryMeta(endpoint, index), Services: names.map((Name) => ({ Name })) };
+          return { ...queryMeta(endpoint, index), names: [...result].map(([name]) => name) };
         },
         signal,
       );
+      await resolver.learn(request.Token ?? '');
+      const authorizer = resolver.resolve(request.Token ?? '');
+      const visible = names.filter((name) => authorizer?.may('service:read', name) !== false);
+      return { ...meta, Services: visible.map((Name) => ({ Name })) };
     },
     'ConnectCA.SignIntermediate': async (request) => {
       requireDatacenter(endpoint, request);
@@ -111,10 +115,11 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
       requireDatacenter(endpoint, request);
       requireAcl();
       await require(request.Token, 'acl:read');
-      const maySeeSecrets = resolver.resolve(request.Token ?? '')?.maySingle('acl:write') !== false;
       const meta = await queries.run(request, (watch) => queryMeta(endpoint, store.acl.tokensIndex(watch)), signal);
       const wanted = new Set(request.AccessorIDs);
       const found = await inTurns(endpoint.clock, tokensOf(endpoint, wanted));
+      await require(request.Token, 'acl:read');
+      const maySeeSecrets = resolver.resolve(request.Token ?? '')?.maySingle('acl:write') !== false;
       const Tokens = maySeeSecrets ? found : found.map((token) => ({ ...token, SecretID: hiddenSecret }));
       const Removed = found.length < wanted.size;
       return { ...meta, Tokens, Redacted: !maySeeSecrets && found.length > 0, Removed };

@@ -100,6 +100,8 @@ export class ServerSnapshots implements Snapshots {
           throw new CallError(`the snapshot, with others that are restored now, exceeds ${archiveBytesMax} bytes`);
         }
       });
+      // The token's rights can change during a long upload.
+      await this.#requireRights(target.token);
       this.#logger.info('restoring a snapshot', { index: meta.Index, bytes: meta.Size });
       await this.#log.restore({ meta, pieces: () => stateInTurns(state, this.#clock) });
     } finally {

@@ -1,4 +1,5 @@
 /** `/v1/agent/token/`: exchanges the tokens with which the agent itself makes its calls. */
+import { authorize, denied } from '../agent-acl.ts';
 import { type AgentTokenName, agentTokenNames } from '../agent-door.ts';
 import { type Answer, empty, HttpError } from '../answer.ts';
 import type { Api } from '../api.ts';
@@ -25,6 +26,8 @@ export async function setAgentToken(api: Api, request: ApiRequest): Promise<Answ
     agentTokenNames.find((known) => known === given) ??
     (Object.hasOwn(otherNames, given) ? otherNames[given] : undefined);
   if (name === undefined) throw new HttpError(404, `Token ${JSON.stringify(given)} is unknown`);
+  // The token's rights can change while the body arrives.
+  if ((await authorize(api, request))?.may('agent:write', api.agent.nodeName) === false) throw denied();
   await acl.setToken(name, Token);
   return empty();
 }

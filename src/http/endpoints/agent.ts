@@ -17,7 +17,14 @@ import {
 } from '../../model/index.ts';
 import { type LogLevel, sleep } from '../../ports/index.ts';
 import type { Authorizer } from '../../server/index.ts';
-import { authorize, requireCheckRegistration, requireRegistration, seesLocalCheck } from '../agent-acl.ts';
+import {
+  authorize,
+  denied,
+  guardOf,
+  requireCheckRegistration,
+  requireRegistration,
+  seesLocalCheck,
+} from '../agent-acl.ts';
 import { type Answer, badRequest, Body, empty, HttpError, json, jsonBody, text } from '../answer.ts';
 import type { LocalRecords } from '../agent-door.ts';
 import type { Api } from '../api.ts';
@@ -262,7 +269,10 @@ async function readService(api: Api, request: ApiRequest): Promise<Answer> {
   let { service, hash } = find();
   if (known !== '' && hash === known) {
     await waitForLocalChange(api, request, () => api.agent.services().get(id) !== service && find().hash !== known);
+    const authorizer = await authorize(api, request);
     ({ service, hash } = find());
+    // The ID can belong to another service now.
+    if (authorizer?.may('service:read', service.Service) === false) throw denied();
   }
   return json(request, agentServiceView(service, hash), [['X-Consul-Contenthash', hash]]);
 }
@@ -317,6 +327,8 @@ const checkUpdateBody = struct<CheckUpdate>({ Status: ['Status', string], Output
 async function updateCheck(api: Api, request: ApiRequest): Promise<void> {
   const { Status = '', Output = '' } = decodeBody<CheckUpdate>(await request.body(), checkUpdateBody);
   if (!isCheckStatus(Status)) throw new HttpError(400, `Invalid check status: '${Status}'`);
+  // The token's rights or the check's owner can change while the body arrives.
+  await guardOf(api, { pattern: '/v1/agent/check/update/', methods: {} })?.(request);
   await api.agent.updateTtlCheck(request.name, Status, Output);
 }
 

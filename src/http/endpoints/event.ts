@@ -56,7 +56,7 @@ async function listEvents(api: Api, request: ApiRequest): Promise<Answer> {
   const waitMs = parseWaitMs(request);
   const known = parseIndex(request.query.get('index'));
   const name = request.query.get('name');
-  const authorizer = await authorize(api, request);
+  let authorizer = await authorize(api, request);
   const read = (): readonly UserEvent[] =>
     api.agent.events.events.filter(
       ({ Name }) => (name === '' || Name === name) && (authorizer === null || authorizer.may('event:read', Name)),
@@ -64,6 +64,7 @@ async function listEvents(api: Api, request: ApiRequest): Promise<Answer> {
   if (known > 0n && indexOf(read()) === known) {
     const { maxQueryTimeMs } = api.options();
     await changed(api, request, () => indexOf(read()) !== known, Math.min(waitMs || maxQueryTimeMs, maxQueryTimeMs));
+    authorizer = await authorize(api, request);
   }
   const events = read();
   return json(request, events.map(eventView), [['X-Consul-Index', String(indexOf(events))]]);

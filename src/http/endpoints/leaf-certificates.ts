@@ -14,6 +14,7 @@ import {
   spiffeUri,
 } from '../../model/index.ts';
 import type { Clock } from '../../ports/index.ts';
+import type { AgentDoor } from '../agent-door.ts';
 
 export interface LeafCertificate extends IssuedCert {
   /** PEM. */
@@ -34,20 +35,24 @@ export class LeafCertificates {
   readonly #caller: NamedCaller;
   readonly #cache: CachedCaller;
   readonly #clock: Clock;
+  readonly #agent: Pick<AgentDoor, 'acl'> | undefined;
   readonly #kept = new Map<string, Kept>();
 
   constructor({
     caller,
     cache,
     clock,
+    agent,
   }: {
     readonly caller: NamedCaller;
     readonly cache: CachedCaller;
     readonly clock: Clock;
+    readonly agent?: Pick<AgentDoor, 'acl'>;
   }) {
     this.#caller = caller;
     this.#cache = cache;
     this.#clock = clock;
+    this.#agent = agent;
   }
 
   /** The certificate of a service, and whether it was there already. @throws CallError the servers' refusal. */
@@ -58,6 +63,8 @@ export class LeafCertificates {
     const { reply } = await this.#cache.read('ConnectCA.Roots', target);
     const { ActiveRootID, TrustDomain } = reply;
     const key = JSON.stringify([target.Datacenter, target.Token ?? '', service]);
+    // Without the stored certificate the servers decide again, and their refusal is the response.
+    if (this.#kept.has(key) && !(await this.#isPermitted(service, target.Token ?? ''))) this.#kept.delete(key);
     const kept = this.#kept.get(key);
     if (kept !== undefined && kept.rootId === ActiveRootID && !this.#isOld(kept.leaf)) {
       return { leaf: kept.leaf, hit: true };
@@ -80,6 +87,15 @@ export class LeafCertificates {
     }
     this.#kept.set(key, { leaf, rootId: ActiveRootID });
     return { leaf, hit: false };
+  }
+
+  async #isPermitted(service: string, token: string): Promise<boolean> {
+    const acl = this.#agent?.acl;
+    if (acl?.enabled !== true) return true;
+    return await acl.resolve(token).then(
+      (authorizer) => authorizer?.may('service:write', service) !== false,
+      () => false,
+    );
   }
 
   #isOld({ ValidAfter, ValidBefore }: LeafCertificate): boolean {

@@ -5,7 +5,9 @@
  */
 import type { CallName, CallReply, CallRequest } from '../../model/index.ts';
 import type { StateStore } from '../../state/index.ts';
+import { callKinds } from '../call-kinds.ts';
 import type { Handler, Handlers } from '../endpoint.ts';
+import { waits } from '../patience.ts';
 import type { Authorizer } from './authorizer.ts';
 import { type Caller, type Guard, guards, openCalls } from './guards.ts';
 import { type AclResolver, permissionDenied } from './resolver.ts';
@@ -40,16 +42,23 @@ function guarded<M extends CallName>(
     if (guard.isOpen?.(request) === true) return await handler(request, signal);
     let learning = resolver.learn(tokenOf(request));
     if (learning !== undefined) await learning;
-    const caller = callerOf(request);
+    let caller = callerOf(request);
     const allowed = guard.allows?.(caller, request);
     // Nearly all know at once; their calls are not held up.
     if ((typeof allowed === 'object' ? await allowed : allowed) === false) throw permissionDenied();
     const reply = guard.instead?.(caller, request);
     if (reply !== undefined) return reply;
     const full: CallReply<M> = await handler(guard.rewrite?.(request) ?? request, signal);
-    if (guard.narrow === undefined) return full;
+    const mayHaveWaited = waits(request) && callKinds[name] === 'read';
+    if (guard.narrow === undefined && !mayHaveWaited) return full;
     learning = resolver.learn(tokenOf(request));
     if (learning !== undefined) await learning;
-    return guard.narrow(callerOf(request), full, request);
+    caller = callerOf(request);
+    if (mayHaveWaited) {
+      if ((await guard.allows?.(caller, request)) === false) throw permissionDenied();
+      const substitute = guard.instead?.(caller, request);
+      if (substitute !== undefined) return substitute;
+    }
+    return guard.narrow === undefined ? full : guard.narrow(caller, full, request);
   };
 }

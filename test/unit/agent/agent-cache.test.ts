@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { AgentCache, cacheEntriesMax, cacheUnusedMs } from '../../../src/agent/agent-cache.ts';
 import { CallError, type CallName, type CallRequest, type NamedCaller } from '../../../src/model/index.ts';
+import { Authorizer } from '../../../src/server/index.ts';
 import { SeededRandom } from '../../../src/sim/seeded-random.ts';
 import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
 
@@ -15,6 +16,8 @@ interface Call {
 let clock: VirtualClock;
 let cache: AgentCache;
 let calls: Call[];
+/** What every token resolves to. */
+let rights: Authorizer | null;
 let limits = { entryFetchRate: Infinity, entryFetchMaxBurst: 2 };
 /** Answers calls that do not block. */
 let now: (method: CallName) => unknown;
@@ -22,6 +25,7 @@ let now: (method: CallName) => unknown;
 beforeEach(() => {
   clock = new VirtualClock({ drain: () => new Promise((resolve) => setImmediate(resolve)) });
   calls = [];
+  rights = null;
   limits = { entryFetchRate: Infinity, entryFetchMaxBurst: 2 };
   let index = 5;
   now = (method) =>
@@ -42,6 +46,7 @@ beforeEach(() => {
   } as unknown as NamedCaller;
   cache = new AgentCache({
     caller,
+    resolveToken: () => Promise.resolve(rights),
     clock,
     random: new SeededRandom(1),
     metrics: { count: () => undefined, gauge: () => undefined, sample: () => undefined },
@@ -249,4 +254,57 @@ test('a stop ends the open queries and refuses further reads', async () => {
   await expect(waiting).rejects.toThrow('the agent stops');
   expect(calls[1]!.signal.aborted).toBe(true);
   await expect(health()).rejects.toThrow('the agent stops');
+});
+
+describe('an entry of a token', () => {
+  const reading = (name: string): Authorizer =>
+    new Authorizer([{ names: [{ resource: 'service', match: 'exact', name, access: 'read' }], singles: {} }], 'deny');
+
+  test('is fetched again when the rights change, and its blocking query ends', async () => {
+    rights = reading('web');
+    await health();
+    expect((await health()).hit).toBe(true);
+    rights = reading('db');
+    expect((await health()).hit).toBe(false);
+    expect(calls[1]!.signal.aborted).toBe(true);
+  });
+
+  test('does not keep what was fetched while the token had other rights for a time', async () => {
+    const usual = reading('db');
+    rights = usual;
+    await health();
+    rights = reading('web');
+    calls[1]!.answer({ Index: 9, Nodes: ['protected'] });
+    await turn();
+    rights = usual;
+    expect((await health()).reply).toEqual({ Index: 5, Nodes: ['at 5'] });
+  });
+
+  test('gives a waiting reader a new response when the rights change', async () => {
+    rights = reading('web');
+    await health();
+    const waiting = health({ MinQueryIndex: 5 });
+    await turn();
+    rights = reading('db');
+    now = () => ({ Index: 5, Nodes: [] });
+    await health();
+    expect((await waiting).reply).toEqual({ Index: 5, Nodes: [] });
+  });
+
+  test('stays while the down policy allows everything', async () => {
+    rights = reading('web');
+    await health();
+    rights = new Authorizer([], 'allow');
+    expect((await health()).hit).toBe(true);
+  });
+
+  test('is not served by stale-if-error when the servers refuse the token', async () => {
+    const request = { Datacenter: 'dc1', QueryIDOrName: 'q' } as CallRequest<'PreparedQuery.Execute'>;
+    await cache.read('PreparedQuery.Execute', request);
+    now = () => {
+      throw new CallError('ACL not found');
+    };
+    const control = { mustRevalidate: true, staleIfErrorMs: 60_000 };
+    await expect(cache.read('PreparedQuery.Execute', request, control)).rejects.toThrow('ACL not found');
+  });
 });

@@ -1,0 +1,54 @@
+/** Repeats a route's guard for responses that are produced long after the request was authorized. */
+import type { Answer } from './answer.ts';
+import type { ApiRequest } from './request.ts';
+import type { Endpoint, Handler } from './routes.ts';
+
+/** Rejects if the request's token lacks the route's permission. */
+export type RouteGuard = (request: ApiRequest) => Promise<void>;
+
+/** Lines of one stream that wait for a permission check. Further lines are dropped, as for a slow reader. */
+const pendingLinesMax = 4096;
+
+/** The same endpoint, with the guard repeated after a GET has waited and before each write to a stream. */
+export function reauthorizing(endpoint: Endpoint, guard: RouteGuard): Endpoint {
+  const methods: Readonly<Record<string, Handler>> = endpoint.methods;
+  const read = methods['GET'];
+  if (read === undefined) return endpoint;
+  const GET = async (request: ApiRequest): Promise<Answer> => {
+    const pending = read(request);
+    const answer = await pending;
+    if (answer.stream !== undefined) return { ...answer, stream: guardedStream(answer.stream, () => guard(request)) };
+    // A handler that returns synchronously has not waited.
+    if (pending instanceof Promise) await guard(request);
+    return answer;
+  };
+  return Object.assign({}, endpoint, { methods: { ...methods, GET } });
+}
+
+type Stream = NonNullable<Answer['stream']>;
+
+/** Sends a line only after a check that began after the line was produced. A failed check closes the stream. */
+function guardedStream(stream: Stream, check: () => Promise<void>): Stream {
+  return (sink) => {
+    const pending: string[] = [];
+    let isChecking = false;
+    const flush = async (): Promise<void> => {
+      isChecking = true;
+      while (pending.length > 0) {
+        const count = pending.length;
+        await check();
+        for (const line of pending.splice(0, count)) sink.write(line);
+      }
+      isChecking = false;
+    };
+    return stream({
+      write: (line) => {
+        if (pending.length >= pendingLinesMax) return false;
+        pending.push(line);
+        if (!isChecking) flush().catch(() => sink.close());
+        return true;
+      },
+      close: () => sink.close(),
+    });
+  };
+}
