@@ -9,7 +9,13 @@ let single: Single;
 let http: Harness;
 beforeEach(async () => {
   single = singleServer();
-  const names: readonly CallName[] = ['Intention.Apply', 'Intention.Get', 'Intention.List', 'Intention.Match'];
+  const names: readonly CallName[] = [
+    'Intention.Apply',
+    'Intention.Get',
+    'Intention.List',
+    'Intention.Match',
+    'ACL.Authorize',
+  ];
   const reply = (name: CallName): FakeReply => {
     return (request: never, signal) => single.server.caller.call(name, request, signal);
   };
