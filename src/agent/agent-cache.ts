@@ -40,6 +40,8 @@ const kinds: Readonly<Record<CachedCall, Kind>> = {
 
 /** Entries; at more, the one not read for the longest time goes. One that refreshes holds a blocking query open. */
 export const cacheEntriesMax = 10_000;
+/** Requests with a longer key are not cached, so that the number of entries also bounds their size (characters). */
+const keyLengthMax = 2048;
 /** An entry that nobody has read for so long is dropped (ms). */
 export const cacheUnusedMs = 72 * 3_600_000;
 /** How often unused entries are looked for (ms). */
@@ -125,9 +127,13 @@ export class AgentCache implements CachedCaller {
     signal?: AbortSignal,
   ): Promise<CachedReply<M>> {
     if (this.#stopped) throw stopped();
+    const key = keyOf(method, request);
+    if (key.length > keyLengthMax) {
+      return { reply: await this.#options.caller.call(method, request, signal), hit: false, ageMs: 0 };
+    }
     const answer = this.#isChecked(method)
-      ? await this.#readAuthorized(method, request, control, signal)
-      : await this.#readEntry(this.#entryOf(keyOf(method, request), method, request, null), request, control, signal);
+      ? await this.#readAuthorized(key, method, request, control, signal)
+      : await this.#readEntry(this.#entryOf(key, method, request, null), request, control, signal);
     this.#options.metrics.count(['cache', method, answer.hit ? 'hit' : 'miss']);
     // The key holds the method, so the entry's replies are of its kind.
     return { ...answer, reply: answer.reply };
@@ -166,12 +172,12 @@ export class AgentCache implements CachedCaller {
 
   /** Where the entry cannot be used, the servers answer: they also know tokens that are local to another datacenter. */
   async #readAuthorized<M extends CachedCall>(
+    key: string,
     method: M,
     request: CallRequest<M>,
     control: CacheControl,
     signal: AbortSignal | undefined,
   ): Promise<CachedReply<CachedCall>> {
-    const key = keyOf(method, request);
     const { Token = '', MinQueryIndex = 0 }: QueryOptions = request;
     const uncached = async (sent: CallRequest<M>): Promise<CachedReply<CachedCall>> => {
       const reply = (await this.#options.caller.call(method, sent, signal)) as Reply;

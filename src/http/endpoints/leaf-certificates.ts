@@ -4,6 +4,7 @@
  */
 import { generateKeyPairSync } from 'node:crypto';
 import { makeCertificateRequest } from '../../codec/index.ts';
+import { boundedKey } from '../../lib/index.ts';
 import {
   type CachedCaller,
   CallError,
@@ -62,7 +63,7 @@ export class LeafCertificates {
   ): Promise<{ readonly leaf: LeafCertificate; readonly hit: boolean }> {
     const { reply } = await this.#cache.read('ConnectCA.Roots', target);
     const { ActiveRootID, TrustDomain } = reply;
-    const key = JSON.stringify([target.Datacenter, target.Token ?? '', service]);
+    const key = boundedKey(JSON.stringify([target.Datacenter, target.Token ?? '', service]));
     // Without the stored certificate the servers decide again, and their refusal is the response.
     if (this.#kept.has(key) && !(await this.#isPermitted(service, target.Token ?? ''))) this.#kept.delete(key);
     const kept = this.#kept.get(key);

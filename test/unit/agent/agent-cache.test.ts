@@ -226,6 +226,13 @@ test('what nobody reads is dropped after three days, with its open query', async
   expect((await health()).hit).toBe(true);
 });
 
+test('a request with a very long key is not cached', async () => {
+  const request = { ServiceName: 'x'.repeat(100_000) };
+  await health(request);
+  expect((await health(request)).hit).toBe(false);
+  expect(cache.size).toBe(0);
+});
+
 test('the entry read last longest ago makes room', async () => {
   for (let entry = 0; entry < cacheEntriesMax; entry++) await health({ ServiceName: `s${entry}` });
   await health({ ServiceName: 's0' });
