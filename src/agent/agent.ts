@@ -12,6 +12,7 @@ import type {
   LocalRecords,
   MetricsSnapshot,
   RegistratorDoor,
+  Requester,
   TimelineDoor,
 } from '../http/index.ts';
 import { AgentRequestError } from '../http/index.ts';
@@ -192,33 +193,33 @@ export class Agent implements AgentDoor {
 
   async registerService(
     definition: ServiceDefinition,
-    options: { readonly token: string; readonly replaceExistingChecks: boolean },
+    options: Requester & { readonly replaceExistingChecks: boolean },
   ): Promise<void> {
     await this.#registry.registerService(definition, { ...options, origin: 'api' });
   }
 
-  async deregisterService(id: string): Promise<void> {
-    await this.#registry.deregisterService(id);
+  async deregisterService(id: string, { authorizer }: Requester): Promise<void> {
+    await this.#registry.deregisterService(id, 'api', authorizer);
   }
 
-  async registerCheck(definition: CheckDefinition, { token }: { readonly token: string }): Promise<void> {
-    await this.#registry.registerCheck(definition, { token, origin: 'api' });
+  async registerCheck(definition: CheckDefinition, requester: Requester): Promise<void> {
+    await this.#registry.registerCheck(definition, { ...requester, origin: 'api' });
   }
 
-  async deregisterCheck(id: string): Promise<void> {
-    await this.#registry.deregisterCheck(id);
+  async deregisterCheck(id: string, { authorizer }: Requester): Promise<void> {
+    await this.#registry.deregisterCheck(id, authorizer);
   }
 
-  async updateTtlCheck(id: string, status: CheckStatus, output: string): Promise<void> {
-    await this.#registry.updateTtlCheck(id, status, output);
+  async updateTtlCheck(id: string, status: CheckStatus, output: string, { authorizer }: Requester): Promise<void> {
+    await this.#registry.updateTtlCheck(id, status, output, 'api', authorizer);
   }
 
-  async setServiceMaintenance(id: string, enable: boolean, reason: string, token: string): Promise<void> {
-    await this.#registry.setServiceMaintenance(id, enable, reason, token);
+  async setServiceMaintenance(id: string, enable: boolean, reason: string, requester: Requester): Promise<void> {
+    await this.#registry.setServiceMaintenance(id, enable, reason, requester.token, requester.authorizer);
   }
 
-  async setNodeMaintenance(enable: boolean, reason: string, token: string): Promise<void> {
-    await this.#registry.setNodeMaintenance(enable, reason, token);
+  async setNodeMaintenance(enable: boolean, reason: string, requester: Requester): Promise<void> {
+    await this.#registry.setNodeMaintenance(enable, reason, requester.token, requester.authorizer);
   }
 
   async join(address: string, wan: boolean): Promise<void> {

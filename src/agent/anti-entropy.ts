@@ -307,6 +307,7 @@ export class AntiEntropy {
     await visitInTurns(this.#clock, state.checks.keys(), (id) => {
       if (!remoteIds.has(id)) state.markCheckDirty(id);
     });
+    const moved: string[] = [];
     await visitInTurns(this.#clock, remote, (check) => {
       const local = state.checks.get(check.CheckID);
       if (!local) {
@@ -315,12 +316,18 @@ export class AntiEntropy {
         } else stillThere(state.removedChecks, check.CheckID);
         return;
       }
+      if (local.check.ServiceID !== check.ServiceID) moved.push(check.CheckID);
       // An output that waits for its deferred write is no difference.
       const ignoreOutput = local.deferred !== undefined;
       if (sameCheck(local.check, check, ignoreOutput)) {
         if (local.deferred === undefined) state.markCheckInSync(check.CheckID, local.check);
         this.#logger.trace('Check in sync', { check: check.CheckID });
       } else state.markCheckDirty(check.CheckID);
+    });
+    // The token of a check's new owner may not replace the previous owner's check, so that one is removed first.
+    await this.#sendEach(moved, async (id) => {
+      await this.#deregister('check', id, { token: '', origin: 'api', isRefused: false });
+      state.markCheckDirty(id);
     });
   }
 

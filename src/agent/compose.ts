@@ -55,6 +55,7 @@ import { createAliasSource } from './alias-source.ts';
 import { AntiEntropy } from './anti-entropy.ts';
 import { AutoEncrypt, serverHosts, signByServers } from './auto-encrypt.ts';
 import { bannerLines } from './banner.ts';
+import { CapturedTokens } from './captured-tokens.ts';
 import { openClientSide } from './client-side.ts';
 import type { ClusterSide } from './cluster-side.ts';
 import { CoordinateReports } from './coordinate-reports.ts';
@@ -440,9 +441,10 @@ class RunningAgent {
       },
       onStatus: (id, status, output) => registry.checkSays(id, status, output),
     });
+    const capturedTokens = new CapturedTokens(() => tokens.user);
     const sync = new AntiEntropy({
       state,
-      caller: side.caller,
+      caller: capturedTokens.withFallback(side.caller),
       node: () => ({
         ID: nodeId,
         Node: config.nodeName,
@@ -479,6 +481,7 @@ class RunningAgent {
       state,
       checks,
       antiEntropy: sync,
+      capturedTokens,
       persistence: files && new Persistence({ files, clock, logger }),
       clock,
       logger,

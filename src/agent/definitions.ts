@@ -59,6 +59,28 @@ export interface CheckRegistration {
   readonly definition: CheckDefinition;
 }
 
+/** A service or a sidecar with its checks, as the registry stores it. */
+export interface ServiceRegistration {
+  readonly service: NodeService;
+  readonly checks: readonly CheckRegistration[];
+  readonly token: string;
+}
+
+/** The records for a service and, if it has one, for its sidecar. */
+export function serviceRegistrations(
+  nodeName: string,
+  definition: ServiceDefinition,
+  sidecar: ServiceDefinition | undefined,
+  token: string,
+): readonly ServiceRegistration[] {
+  const service = serviceRecord(definition);
+  const main = { service, checks: serviceChecks(nodeName, service, definition.checks ?? []), token };
+  if (sidecar === undefined) return [main];
+  const proxy = { ...serviceRecord(sidecar), LocallyRegisteredAsSidecar: true };
+  const checks = serviceChecks(nodeName, proxy, sidecar.checks ?? []);
+  return [main, { service: proxy, checks, token: sidecar.token || token }];
+}
+
 /** The checks that come with a service: `service:<id>`, numbered by position when there are several. */
 export function serviceChecks(
   nodeName: string,

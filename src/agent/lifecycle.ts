@@ -13,6 +13,7 @@ import type { AgentCache } from './agent-cache.ts';
 import type { AntiEntropy } from './anti-entropy.ts';
 import type { ClusterSide } from './cluster-side.ts';
 import type { CoordinateReports } from './coordinate-reports.ts';
+import { fileRulesOf } from './file-definitions.ts';
 import type { LocalState } from './local-state.ts';
 import type { Membership } from './membership.ts';
 import { dnsAddresses, dnsOptions, httpListeners, localStateOptions, logLevelOf } from './options.ts';
@@ -23,6 +24,7 @@ import type { RetryJoin } from './retry-join.ts';
 import type { Settings } from './settings.ts';
 import type { SignalHandler } from './signals.ts';
 import { startAdvice } from './start-advice.ts';
+import { requireStartableSettings } from './start-problem.ts';
 import type { AgentTokens } from './tokens.ts';
 import type { Watches } from './watches.ts';
 import { whereToLook } from './where-to-look.ts';
@@ -169,8 +171,7 @@ export class Lifecycle {
         this.#isMember = true;
       },
       () => side.start(),
-      () => registry.replaceFileDefinitions(config.services, config.checks),
-      () => registry.restore(),
+      () => registry.restore(config.services, config.checks),
       () => {
         sync.start();
         if (!config.disableCoordinates) coordinateReports.start();
@@ -242,15 +243,19 @@ export class Lifecycle {
   async reload({ registry, state, tokens, dns, http, watches, sync, validity }: Parts): Promise<void> {
     const read = await this.#settings.readNext(this.#clock);
     const { config: next, warnings } = read;
+    // Settings that only a restart applies are validated too: a configuration that reloads must also start.
+    requireStartableSettings(next);
     const nextHttp = this.#httpOptions(next);
+    const activateDns = await dns.prepareReload(dnsOptions(next));
     for (const warning of warnings) this.#logger.warn(warning);
-    await registry.replaceFileDefinitions(next.services, next.checks);
+    // This is the last step that can fail.
+    await registry.replaceFileDefinitions(next.services, next.checks, fileRulesOf(next));
     const metaChanged = JSON.stringify(next.nodeMeta) !== JSON.stringify(this.#settings.config.nodeMeta);
     this.#settings.adopt(read);
     this.#setLogLevel(logLevelOf(next.log.level));
     state.setOptions(localStateOptions(next));
     tokens.configure(tokensOf(next));
-    await dns.reload(dnsOptions(next));
+    activateDns();
     http.reload(nextHttp);
     validity.allChanged();
     watches.replace(next.watches);

@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Clock, Random, Timer } from '../ports/index.ts';
 import type { CheckDefinition, HealthCheck, NodeService } from '../model/index.ts';
 import { OrderedMap } from '../state/index.ts';
+import { IdSpellings } from './id-spellings.ts';
 
 /** Default of `check_update_interval`. */
 export interface LocalStateOptions {
@@ -57,6 +58,8 @@ export class LocalState {
   #options: LocalStateOptions;
   readonly #services = new Map<string, LocalService>();
   readonly #checks = new Map<string, LocalCheck>();
+  readonly #serviceSpellings = new IdSpellings();
+  readonly #checkSpellings = new IdSpellings();
   /** The same records alone, as the HTTP API reads them. */
   readonly #serviceRecords = new Records<NodeService>();
   readonly #checkRecords = new Records<HealthCheck>();
@@ -100,6 +103,21 @@ export class LocalState {
     return this.#checks;
   }
 
+  /** The services that the catalog stores under this ID. */
+  servicesIgnoringCase(id: string): readonly LocalService[] {
+    return this.#serviceSpellings.find(this.#services, id);
+  }
+
+  /** The checks that the catalog stores under this ID. */
+  checksIgnoringCase(id: string): readonly LocalCheck[] {
+    return this.#checkSpellings.find(this.#checks, id);
+  }
+
+  /** Whether the service was registered as the nested sidecar of another service. */
+  isSidecar(id: string): boolean {
+    return this.#services.get(id)?.service.LocallyRegisteredAsSidecar === true;
+  }
+
   /** The records as they are now, in the order of their IDs; later changes do not reach them. */
   get serviceRecords(): OrderedMap<NodeService> {
     return this.#serviceRecords.now;
@@ -141,6 +159,7 @@ export class LocalState {
     const before = known?.service;
     this.#services.set(id, { ...entry, inSync: false });
     this.#serviceRecords.set(id, entry.service);
+    this.#serviceSpellings.add(id);
     if (before !== undefined) this.#countPort(before.Port, -1);
     this.#countPort(entry.service.Port, 1);
     this.removedServices.delete(id);
@@ -158,6 +177,7 @@ export class LocalState {
     this.#checksOfService.delete(id);
     this.#services.delete(id);
     this.#serviceRecords.delete(id);
+    this.#serviceSpellings.delete(id);
     this.#countPort(entry.service.Port, -1);
     this.dirtyServices.delete(id);
     this.removedServices.set(id, { token: entry.token, origin: entry.origin, isRefused: false });
@@ -179,6 +199,7 @@ export class LocalState {
     }
     this.#checks.set(check.CheckID, { ...entry, inSync: false, criticalSinceMs, deferred: undefined });
     this.#checkRecords.set(check.CheckID, check);
+    this.#checkSpellings.add(check.CheckID);
     const ids = this.#checksOfService.get(check.ServiceID) ?? new Set<string>();
     this.#checksOfService.set(check.ServiceID, ids.add(check.CheckID));
     this.removedChecks.delete(check.CheckID);
@@ -295,6 +316,7 @@ export class LocalState {
     this.#checks.get(id)?.deferred?.cancel();
     this.#checks.delete(id);
     this.#checkRecords.delete(id);
+    this.#checkSpellings.delete(id);
     this.dirtyChecks.delete(id);
   }
 

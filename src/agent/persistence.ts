@@ -17,15 +17,19 @@ import {
 } from '../model/index.ts';
 import type { Clock, FileStore, Logger } from '../ports/index.ts';
 
-export interface PersistedService {
-  readonly service: NodeService;
+interface PersistedToken {
   readonly token: string;
+  /** Set for files of Consul and of earlier versions, which stored the default token like an explicit one. */
+  readonly tokenMayBeDefault?: true;
 }
 
-export interface PersistedCheck {
+export interface PersistedService extends PersistedToken {
+  readonly service: NodeService;
+}
+
+export interface PersistedCheck extends PersistedToken {
   readonly check: HealthCheck;
   readonly definition: CheckDefinition | undefined;
-  readonly token: string;
   /** Of our registrator, which may do what the API may not; Consul passes the field over. */
   readonly fromRegistrator?: true;
 }
@@ -52,6 +56,8 @@ export class PersistenceError extends Error {
 
 const nanosecondsPerMs = 1e6;
 
+const foreignServicesFile = 'file-check-services.json';
+
 function fileName(id: string): string {
   return createHash('md5').update(id).digest('hex');
 }
@@ -75,7 +81,7 @@ export class Persistence {
   async saveService({ service, token }: PersistedService): Promise<void> {
     const { CreateIndex: _create, ModifyIndex: _modify, ...Service } = service;
     await this.#write(`services/${fileName(service.ID)}`, {
-      Token: token,
+      ...tokenDocument(token),
       Service,
       Source: 'remote',
       LocallyRegisteredAsSidecar: service.LocallyRegisteredAsSidecar ?? false,
@@ -93,7 +99,7 @@ export class Persistence {
     await this.#write(`checks/${fileName(check.CheckID)}`, {
       Check,
       ChkType: definition === undefined ? null : checkTypeDocument(definition),
-      Token: token,
+      ...tokenDocument(token),
       Source: 'remote',
       ...(fromRegistrator === true ? { FromRegistrator: true } : {}),
     });
@@ -149,7 +155,7 @@ export class Persistence {
         ModifyIndex: 0,
       };
       if (service.ID === '' || service.Service === '') throw new Error('no service in it');
-      return { service, token: text(document['Token']) };
+      return { service, ...tokenOf(document) };
     });
   }
 
@@ -177,7 +183,7 @@ export class Persistence {
       return {
         check,
         definition: type == null ? undefined : checkDefinitionOf(object(type)),
-        token: text(document['Token']),
+        ...tokenOf(document),
         ...(document['FromRegistrator'] === true ? { fromRegistrator: true } : {}),
       };
     });
@@ -206,6 +212,22 @@ export class Persistence {
       await this.#remove(path).catch(() => undefined);
     }
     return states;
+  }
+
+  /** The services from the API or from containers that checks of configuration files belong to. */
+  async foreignServiceIds(): Promise<readonly string[]> {
+    try {
+      const ids = object(parseGoJson((await this.#files.read(foreignServicesFile)) ?? '{}'))['ServiceIDs'];
+      return Array.isArray(ids) ? ids.map(text) : [];
+    } catch (error) {
+      this.#logger.warn('Ignored an unreadable file in the data directory', { file: foreignServicesFile, error });
+      return [];
+    }
+  }
+
+  /** @throws PersistenceError */
+  async saveForeignServiceIds(ids: readonly string[]): Promise<void> {
+    await this.#write(foreignServicesFile, { ServiceIDs: ids });
   }
 
   /** Of a check that is no more, or says nothing yet. */
@@ -280,6 +302,16 @@ function object(value: unknown): Readonly<Record<string, unknown>> {
 
 function text(value: unknown): string {
   return typeof value === 'string' ? value : '';
+}
+
+/** Consul ignores the additional field. */
+function tokenDocument(token: string): object {
+  return { Token: token, ...(token === '' ? {} : { TokenIsExplicit: true }) };
+}
+
+function tokenOf(document: Readonly<Record<string, unknown>>): PersistedToken {
+  const token = text(document['Token']);
+  return token === '' || document['TokenIsExplicit'] === true ? { token } : { token, tokenMayBeDefault: true };
 }
 
 /** Consul's `CheckType` document; durations in ns. */

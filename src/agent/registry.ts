@@ -3,6 +3,7 @@
  * changes local state, starts or stops the checks, writes what must survive to disk and carries the change to the
  * servers, in that order; the first two are synchronous, so a reader never sees half a registration.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { CheckTypeError, type Checks } from '../checks/index.ts';
 import { AgentRequestError } from '../http/index.ts';
 import { WideSet } from '../lib/index.ts';
@@ -23,12 +24,20 @@ import {
 } from '../model/index.ts';
 import { type Clock, inTurns, type Logger, pacer, type Timer, visitInTurns } from '../ports/index.ts';
 import { ownershipOf } from '../registrator/index.ts';
+import type { Authorizer } from '../server/index.ts';
 import type { AntiEntropy } from './anti-entropy.ts';
-import { type CheckRegistration, checkRegistration, serviceChecks, serviceRecord } from './definitions.ts';
-import { findingProblem, scriptRefusal } from './file-definitions.ts';
+import type { CapturedTokens } from './captured-tokens.ts';
+import {
+  type CheckRegistration,
+  checkRegistration,
+  type ServiceRegistration,
+  serviceRegistrations,
+} from './definitions.ts';
+import { collectFileServiceIds, type FilePlan, type FileRules, planFileDefinitions } from './file-definitions.ts';
 import type { LocalState, Origin } from './local-state.ts';
-import { type PersistedCheckState, type Persistence, PersistenceError } from './persistence.ts';
+import { type PersistedCheckState, type PersistedService, type Persistence, PersistenceError } from './persistence.ts';
 import { registrationAdvice } from './registration-advice.ts';
+import { RegistrationGuard, type ScriptPermissions } from './registration-guard.ts';
 import { sidecarIdOf, sidecarOf } from './sidecar.ts';
 
 /** How often services that were critical for too long are looked for (ms). */
@@ -41,22 +50,21 @@ const defaultNodeMaintenanceReason =
 const defaultServiceMaintenanceReason =
   'Maintenance mode is enabled for this service, but no reason was provided. This is a default message.';
 
-/** Which script and docker checks may be registered. */
-export interface ScriptPermissions {
-  readonly fromApi: boolean;
-  readonly fromFiles: boolean;
-}
-
 export interface RegistryOptions {
   readonly nodeName: string;
   readonly scripts: ScriptPermissions;
   readonly sidecarPorts: { readonly min: number; readonly max: number };
 }
 
-interface RegisterOptions {
+interface RequestOptions {
   readonly token: string;
-  readonly replaceExistingChecks: boolean;
   readonly origin: Origin;
+  /** The permissions of an API client while ACLs are on. */
+  readonly authorizer?: Authorizer | null;
+}
+
+interface RegisterOptions extends RequestOptions {
+  readonly replaceExistingChecks: boolean;
   /** Which checks stay although they are replaced and not among the definition's own. */
   readonly keepsCheck?: (checkId: string) => boolean;
 }
@@ -69,6 +77,10 @@ export class Registry {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #options: RegistryOptions;
+  readonly #guard: RegistrationGuard;
+  readonly #capturedTokens: CapturedTokens | undefined;
+  /** Services from other origins that checks of files belong to. They can be gone at the next start or reload. */
+  #foreignServiceIds: ReadonlySet<string> = new Set();
   #reaper: Timer | undefined;
   #stopped = false;
   /** The last exchange of file definitions: two at once would leave parts of both. */
@@ -87,6 +99,7 @@ export class Registry {
     readonly clock: Clock;
     readonly logger: Logger;
     readonly options: RegistryOptions;
+    readonly capturedTokens?: CapturedTokens;
   }) {
     this.#state = dependencies.state;
     this.#checks = dependencies.checks;
@@ -95,6 +108,8 @@ export class Registry {
     this.#clock = dependencies.clock;
     this.#logger = dependencies.logger;
     this.#options = dependencies.options;
+    this.#guard = new RegistrationGuard(dependencies.state, dependencies.options);
+    this.#capturedTokens = dependencies.capturedTokens;
   }
 
   start(): void {
@@ -114,23 +129,21 @@ export class Registry {
    * @throws AgentRequestError for what the user can mend; nothing is changed then.
    */
   async registerService(definition: ServiceDefinition, options: RegisterOptions): Promise<void> {
-    const { origin, token } = options;
+    const { origin, token, authorizer = null } = options;
     const problem = serviceDefinitionProblem(definition);
     if (problem !== null) throw new AgentRequestError(400, problem);
     const addressProblem = taggedAddressesProblem(definition.taggedAddresses ?? {});
     if (addressProblem !== null) throw new AgentRequestError(500, addressProblem);
-    for (const check of definition.checks ?? []) this.#permit(check, origin);
     const sidecar = sidecarOf(definition, {
       ...this.#options.sidecarPorts,
       used: this.#state.ports,
       current: this.#state.services.get(sidecarIdOf(definition.id || definition.name))?.service.Port,
     });
     if (typeof sidecar === 'string') throw new AgentRequestError(500, sidecar);
-    const writes = [this.#apply(definition, options, false)];
-    if (sidecar !== undefined) {
-      writes.push(this.#apply(sidecar, { ...options, token: sidecar.token || token }, true));
-    }
-    await this.#saved(origin, Promise.all(writes));
+    const registrations = serviceRegistrations(this.#options.nodeName, definition, sidecar, token);
+    const services = registrations.map(({ service }) => service);
+    this.#guard.admit({ services, checks: registrations.flatMap(({ checks }) => checks) }, origin, authorizer);
+    await this.#saved(origin, Promise.all(registrations.map((registration) => this.#apply(registration, options))));
   }
 
   /**
@@ -144,7 +157,9 @@ export class Registry {
     );
     await this.#told(origin);
     if (failure === undefined || (failure instanceof PersistenceError && origin === 'registrator')) return;
-    throw failure instanceof PersistenceError ? new AgentRequestError(500, failure.message) : failure;
+    throw failure instanceof PersistenceError
+      ? new AgentRequestError(500, failure.message, { cause: failure })
+      : failure;
   }
 
   /** The registrator does not wait for servers: its next container would wait with it. */
@@ -154,14 +169,10 @@ export class Registry {
   }
 
   async #apply(
-    definition: ServiceDefinition,
-    { token, replaceExistingChecks, origin, keepsCheck }: RegisterOptions,
-    isSidecar: boolean,
+    { service, checks, token }: ServiceRegistration,
+    { replaceExistingChecks, origin, keepsCheck }: Omit<RegisterOptions, 'token'>,
   ): Promise<void> {
     const state = this.#state;
-    const record = serviceRecord(definition);
-    const service = isSidecar ? { ...record, LocallyRegisteredAsSidecar: true } : record;
-    const checks = serviceChecks(this.#options.nodeName, service, definition.checks ?? []);
     const dropped = replaceExistingChecks
       ? [...state.checkIdsOf(service.ID)].filter(
           (id) =>
@@ -171,7 +182,7 @@ export class Registry {
         )
       : [];
     // The registrator says such things of the container and its labels; a sidecar has its service's name.
-    if (origin !== 'registrator' && !isSidecar) {
+    if (origin !== 'registrator' && service.LocallyRegisteredAsSidecar !== true) {
       for (const { message, fields } of registrationAdvice(service, state.services.get(service.ID)?.service)) {
         this.#logger.warn(message, fields);
       }
@@ -212,36 +223,62 @@ export class Registry {
     await this.#persistence?.saveCheckState(id, { status, output: check.Output, expiresAtMs });
   }
 
-  /** Puts back what was registered before a restart; what a file defines anew wins. */
-  async restore(): Promise<void> {
+  /**
+   * Registers the definitions of the files and what was registered before a restart; a file's definition wins.
+   * Persisted services come first, because a check of a file can belong to one.
+   * @throws AgentRequestError naming the definition.
+   */
+  async restore(services: readonly ServiceDefinition[] = [], checks: readonly CheckDefinition[] = []): Promise<void> {
     const persistence = this.#persistence;
-    if (!persistence) return;
-    /** What stays on the disk is looked at again at the next start. */
-    const purge = (work: Promise<void>): Promise<void> => work.catch(() => undefined);
-    await this.#readStates();
-    for (const { service, token } of await persistence.services()) {
-      if (this.#state.services.has(service.ID)) {
-        this.#logger.debug('service exists, not restoring from file', { service: service.ID });
-        await purge(persistence.removeService(service.ID));
+    if (!persistence) return await this.replaceFileDefinitions(services, checks);
+    const fileIds = await inTurns(this.#clock, collectFileServiceIds(services));
+    const superseded: string[] = [];
+    for (const persisted of await persistence.services()) {
+      const { service } = persisted;
+      if (fileIds.has(service.ID)) {
+        superseded.push(service.ID);
         continue;
       }
+      const token = await this.#restoreToken(persisted, () => persistence.saveService({ service, token: '' }));
       this.#state.setService({ service, token, origin: isOfContainer(service) ? 'registrator' : 'api' });
     }
-    for (const { check, definition, token, fromRegistrator } of await persistence.checks()) {
+    this.#foreignServiceIds = new Set(await persistence.foreignServiceIds());
+    await this.replaceFileDefinitions(services, checks);
+    for (const id of superseded) {
+      this.#logger.debug('service exists, not restoring from file', { service: id });
+      await tolerateDiskError(persistence.removeService(id));
+    }
+    await this.#restoreChecks(persistence);
+  }
+
+  /** @param saveWithoutToken rewrites the file of a registration that had stored the default token. */
+  async #restoreToken(
+    { token: stored, tokenMayBeDefault }: Pick<PersistedService, 'token' | 'tokenMayBeDefault'>,
+    saveWithoutToken: () => Promise<void>,
+  ): Promise<string> {
+    const token = tokenMayBeDefault === true ? (this.#capturedTokens?.restore(stored) ?? stored) : stored;
+    if (token !== stored) await tolerateDiskError(saveWithoutToken());
+    return token;
+  }
+
+  async #restoreChecks(persistence: Persistence): Promise<void> {
+    for (const persisted of await persistence.checks()) {
+      const { check, definition, fromRegistrator } = persisted;
       const origin = fromRegistrator === true ? 'registrator' : 'api';
       const serviceGone = check.ServiceID !== '' && !this.#state.services.has(check.ServiceID);
-      const forbidden = definition !== undefined && this.#refusal(definition, origin) !== undefined;
+      const forbidden = definition !== undefined && this.#guard.scriptRefusal(definition, origin) !== undefined;
       if (this.#state.checks.has(check.CheckID)) {
-        await purge(persistence.removeCheckRegistration(check.CheckID));
+        await tolerateDiskError(persistence.removeCheckRegistration(check.CheckID));
         continue;
       }
       if (serviceGone || forbidden) {
         if (forbidden) {
           this.#logger.warn('check is not allowed any more, purging it', { check: check.CheckID });
         }
-        await purge(persistence.removeCheck(check.CheckID));
+        await tolerateDiskError(persistence.removeCheck(check.CheckID));
         continue;
       }
+      const token = await this.#restoreToken(persisted, () => persistence.saveCheck({ ...persisted, token: '' }));
       if (definition !== undefined) {
         this.#setCheck({ check: { ...check, Node: this.#options.nodeName, Output: '' }, definition }, token, origin);
         continue;
@@ -255,14 +292,11 @@ export class Registry {
   }
 
   /** Removes a service with its checks and its sidecar. @returns false when it is unknown. */
-  async deregisterService(id: string, origin: Origin = 'api'): Promise<boolean> {
+  async deregisterService(id: string, origin: Origin = 'api', authorizer: Authorizer | null = null): Promise<boolean> {
     const known = this.#state.services.has(id);
-    const sidecarId = sidecarIdOf(id);
-    const hasSidecar = this.#state.services.get(sidecarId)?.service.LocallyRegisteredAsSidecar === true;
-    await this.#saved(
-      origin,
-      Promise.all([this.#dropService(id), hasSidecar ? this.#dropService(sidecarId) : undefined]),
-    );
+    const removedServiceIds = this.#state.isSidecar(sidecarIdOf(id)) ? [id, sidecarIdOf(id)] : [id];
+    this.#guard.admit({ removedServiceIds }, origin, authorizer);
+    await this.#saved(origin, Promise.all(removedServiceIds.map((each) => this.#dropService(each))));
     return known;
   }
 
@@ -278,35 +312,40 @@ export class Registry {
   }
 
   /** @throws AgentRequestError; nothing is changed then. */
-  async registerCheck(
-    definition: CheckDefinition,
-    options: { readonly token: string; readonly origin: Origin },
-  ): Promise<void> {
+  async registerCheck(definition: CheckDefinition, options: RequestOptions): Promise<void> {
     const problem = checkDefinitionProblem(definition);
     if (problem !== null) throw new AgentRequestError(400, problem);
-    this.#permit(definition, options.origin);
+    const { origin, token, authorizer = null } = options;
     const serviceId = definition.serviceId ?? '';
     const service = this.#state.services.get(serviceId)?.service;
-    if (serviceId !== '' && !service) throw new AgentRequestError(500, `ServiceID "${serviceId}" does not exist`);
     const given = checkRegistration(this.#options.nodeName, service, definition);
+    this.#guard.admit({ checks: [given] }, origin, authorizer);
+    if (serviceId !== '' && !service) throw new AgentRequestError(500, `ServiceID "${serviceId}" does not exist`);
     // Sic: the peer knows no type of a check that a file defines by itself.
     const check = options.origin === 'file' ? { ...given.check, Type: '' } : given.check;
     const registration = { ...given, check };
-    const { origin, token } = options;
     const isNew = !this.#state.checks.has(check.CheckID);
     this.#setCheck(registration, token, origin);
     await this.#saved(origin, this.#saveCheck(registration, isNew, token, origin));
   }
 
   /** @returns false when it is unknown. */
-  async deregisterCheck(id: string): Promise<boolean> {
+  async deregisterCheck(id: string, authorizer: Authorizer | null = null): Promise<boolean> {
+    this.#guard.admit({ changedCheckIds: [id] }, 'api', authorizer);
     const known = this.#forgetCheck(id);
     await this.#saved('api', known ? this.#persistence?.removeCheck(id) : undefined);
     return known;
   }
 
   /** @throws AgentRequestError when the check is unknown or of another type. */
-  async updateTtlCheck(id: string, status: CheckStatus, output: string, origin: Origin = 'api'): Promise<void> {
+  async updateTtlCheck(
+    id: string,
+    status: CheckStatus,
+    output: string,
+    origin: Origin = 'api',
+    authorizer: Authorizer | null = null,
+  ): Promise<void> {
+    this.#guard.admit({ changedCheckIds: [id] }, origin, authorizer);
     try {
       this.#checks.updateTtl(id, status, output);
     } catch (error) {
@@ -318,7 +357,13 @@ export class Registry {
   }
 
   /** @throws AgentRequestError (404) for an unknown service. */
-  async setServiceMaintenance(serviceId: string, enable: boolean, reason: string, token: string): Promise<void> {
+  async setServiceMaintenance(
+    serviceId: string,
+    enable: boolean,
+    reason: string,
+    token: string,
+    authorizer: Authorizer | null = null,
+  ): Promise<void> {
     const service = this.#state.services.get(serviceId)?.service;
     if (!service) throw new AgentRequestError(404, `No service registered with ID "${serviceId}"`);
     await this.#setMaintenance(`${serviceMaintenanceCheckPrefix}${serviceId}`, enable, {
@@ -326,16 +371,23 @@ export class Registry {
       name: 'Service Maintenance Mode',
       notes: reason || defaultServiceMaintenanceReason,
       token,
+      authorizer,
     });
     this.#logger.info(`Service ${enable ? 'entered' : 'left'} maintenance mode`, { service: serviceId });
   }
 
-  async setNodeMaintenance(enable: boolean, reason: string, token: string): Promise<void> {
+  async setNodeMaintenance(
+    enable: boolean,
+    reason: string,
+    token: string,
+    authorizer: Authorizer | null = null,
+  ): Promise<void> {
     await this.#setMaintenance(nodeMaintenanceCheckId, enable, {
       service: undefined,
       name: 'Node Maintenance Mode',
       notes: reason || defaultNodeMaintenanceReason,
       token,
+      authorizer,
     });
     this.#logger.info(`Node ${enable ? 'entered' : 'left'} maintenance mode`);
   }
@@ -348,14 +400,9 @@ export class Registry {
       readonly name: string;
       readonly notes: string;
       readonly token: string;
+      readonly authorizer: Authorizer | null;
     },
   ): Promise<void> {
-    // Already so: nothing changes, not even the reason.
-    if (this.#state.checks.has(id) === enable) return;
-    if (!enable) {
-      await this.deregisterCheck(id);
-      return;
-    }
     const check: HealthCheck = {
       Node: this.#options.nodeName,
       CheckID: id,
@@ -371,6 +418,13 @@ export class Registry {
       CreateIndex: 0,
       ModifyIndex: 0,
     };
+    this.#guard.admit({ checks: [{ check, definition: {} }] }, 'api', about.authorizer);
+    // Already so: nothing changes, not even the reason.
+    if (this.#state.checks.has(id) === enable) return;
+    if (!enable) {
+      await this.deregisterCheck(id);
+      return;
+    }
     this.#state.setCheck({ check, definition: undefined, token: about.token, origin: 'api' });
     await this.#saved('api', this.#persistence?.saveCheck({ check, definition: undefined, token: about.token }));
   }
@@ -378,81 +432,93 @@ export class Registry {
   /**
    * Exchanges what came from files for the given definitions. Everything is validated before anything is touched, so a
    * bad file leaves the agent as it was (Consul's reload can lose all services half-way).
+   * @param nextStart the rules of the new configuration, under which the definitions must be valid too.
    * @throws AgentRequestError naming the definition.
    */
-  replaceFileDefinitions(services: readonly ServiceDefinition[], checks: readonly CheckDefinition[]): Promise<void> {
-    const exchange = (): Promise<void> => this.#exchangeFileDefinitions(services, checks);
+  replaceFileDefinitions(
+    services: readonly ServiceDefinition[],
+    checks: readonly CheckDefinition[],
+    nextStart?: FileRules,
+  ): Promise<void> {
+    const exchange = async (): Promise<void> => {
+      await this.#readStates();
+      if (nextStart !== undefined) await this.#plan(services, checks, { ...nextStart, keepsPorts: false });
+      const { scripts, sidecarPorts } = this.#options;
+      const plan = await this.#plan(services, checks, { scripts: scripts.fromFiles, sidecarPorts, keepsPorts: true });
+      await this.#exchangeFileDefinitions(services, checks, plan);
+    };
     this.#exchange = this.#exchange.then(exchange, exchange);
     return this.#exchange;
   }
 
+  async #plan(
+    services: readonly ServiceDefinition[],
+    checks: readonly CheckDefinition[],
+    rules: FileRules & { readonly keepsPorts: boolean },
+  ): Promise<FilePlan> {
+    const isExpected = (id: string): boolean => this.#foreignServiceIds.has(id);
+    const context = { ...rules, registered: this.#state.services, isExpected };
+    const plan = await inTurns(this.#clock, planFileDefinitions(services, checks, context));
+    if ('text' in plan) throw new AgentRequestError(500, plan.text);
+    return plan;
+  }
+
+  /** Applies a validated plan. No step may fail, because the steps before it would stay. */
   async #exchangeFileDefinitions(
     services: readonly ServiceDefinition[],
     checks: readonly CheckDefinition[],
+    { serviceIds: keptServices, sidecars }: FilePlan,
   ): Promise<void> {
-    const problem = await inTurns(
-      this.#clock,
-      findingProblem(services, checks, this.#options.scripts.fromFiles, (id) => this.#state.services.has(id)),
-    );
-    if (problem !== undefined) throw new AgentRequestError(500, problem.text);
-    await this.#readStates();
     this.#antiEntropy.pause();
     try {
-      const keptServices = new WideSet<string>();
-      await visitInTurns(this.#clock, services, ({ id, name, connect }) => {
-        const serviceId = id || name;
-        keptServices.add(serviceId);
-        if (connect?.sidecarService !== undefined) keptServices.add(sidecarIdOf(serviceId));
-      });
       const keptChecks = new WideSet<string | undefined>();
       await visitInTurns(this.#clock, checks, ({ id, name }) => keptChecks.add(id || name));
       // Nothing here waits for others, so thousands of definitions would be one long turn.
       const paced = pacer(this.#clock);
       for (const [id, { origin }] of this.#state.services) {
-        if (origin === 'file' && !keptServices.has(id)) await this.deregisterService(id);
+        if (origin === 'file' && !keptServices.has(id)) await tolerateDiskError(this.deregisterService(id));
         await paced();
       }
       for (const [id, { origin, check }] of this.#state.checks) {
         // Checks that a service brought with it are exchanged with it below.
         const isKept = keptServices.has(check.ServiceID) || keptChecks.has(id);
-        if (origin === 'file' && !isKept) await this.deregisterCheck(id);
+        if (origin === 'file' && !isKept) await tolerateDiskError(this.deregisterCheck(id));
         await paced();
       }
-      for (const service of services) {
-        await this.registerService(service, {
-          token: service.token ?? '',
-          replaceExistingChecks: true,
-          origin: 'file',
-          // One that the API added, or that a file defines by itself, is no flap at each reload.
-          keepsCheck: (id) => keptChecks.has(id) || this.#state.checks.get(id)?.origin !== 'file',
-        });
+      const options = {
+        replaceExistingChecks: true,
+        origin: 'file',
+        // One that the API added, or that a file defines by itself, is no flap at each reload.
+        keepsCheck: (id: string) => keptChecks.has(id) || this.#state.checks.get(id)?.origin !== 'file',
+      } as const;
+      for (const [index, service] of services.entries()) {
+        const all = serviceRegistrations(this.#options.nodeName, service, sidecars[index], service.token ?? '');
+        await tolerateDiskError(Promise.all(all.map((registration) => this.#apply(registration, options))));
         await paced();
       }
+      const foreignIds = new Set<string>();
       for (const check of checks) {
-        await this.registerCheck(check, { token: check.token ?? '', origin: 'file' });
+        const { serviceId = '' } = check;
+        if (serviceId !== '' && !keptServices.has(serviceId)) foreignIds.add(serviceId);
+        if (serviceId === '' || this.#state.services.has(serviceId)) {
+          await this.registerCheck(check, { token: check.token ?? '', origin: 'file' });
+        } else {
+          this.#logger.warn('Skipped a check whose service was deregistered; register the service, then reload', {
+            check: check.id || check.name,
+            service: serviceId,
+          });
+        }
         await paced();
+      }
+      if (!isDeepStrictEqual(foreignIds, this.#foreignServiceIds)) {
+        this.#foreignServiceIds = foreignIds;
+        await tolerateDiskError(this.#persistence?.saveForeignServiceIds([...foreignIds]));
       }
     } finally {
       this.#antiEntropy.resume();
       // What is as it was is not sent again, and the servers may have lost it.
       void this.#antiEntropy.sendAndCompare();
     }
-  }
-
-  #permit(definition: CheckDefinition, origin: Origin): void {
-    const refusal = this.#refusal(definition, origin);
-    if (refusal !== undefined) throw new AgentRequestError(500, refusal);
-  }
-
-  #refusal(definition: CheckDefinition, origin: Origin): string | undefined {
-    const type = checkTypeOf(definition);
-    if (type !== 'script' && type !== 'docker') return undefined;
-    // The registrator's docker checks run inside the container that asks for them, with that container's rights only.
-    if (origin === 'registrator' && type === 'docker') return undefined;
-    if (origin === 'file') return scriptRefusal(definition, this.#options.scripts.fromFiles);
-    return this.#options.scripts.fromApi
-      ? undefined
-      : "Scripts are disabled on this agent from remote calls; to enable, configure 'enable_script_checks' to true";
   }
 
   /**
@@ -525,6 +591,15 @@ export class Registry {
       this.#logger.error('removing critical services failed; tried again with the next scan', { error });
     }
     if (!this.#stopped) this.start();
+  }
+}
+
+/** The persistence layer has logged the failure, and the next start handles what remains on the disk. */
+async function tolerateDiskError(work: Promise<unknown> | undefined): Promise<void> {
+  try {
+    await work;
+  } catch (error) {
+    if (!(error instanceof PersistenceError || (error as Error).cause instanceof PersistenceError)) throw error;
   }
 }
 

@@ -9,13 +9,29 @@ import { Keyring, KeyringError } from '../gossip/index.ts';
 import { validateRegistratorOptions } from '../registrator/index.ts';
 import { remoteAclSettings } from './acl.ts';
 import { atOnce } from '../ports/index.ts';
-import { findingProblem } from './file-definitions.ts';
+import { fileRulesOf, planFileDefinitions } from './file-definitions.ts';
 import { registratorOptionsOf } from './options.ts';
 import { authoritySettings, bootstrapEntries } from './server-side.ts';
 import { readTlsFiles } from './tls-files.ts';
 
 /** @throws ConfigError */
 export function requireStartable(config: Config): void {
+  requireStartableSettings(config);
+  const { dataDir } = config;
+  const plan = atOnce(
+    planFileDefinitions(config.services, config.checks, {
+      ...fileRulesOf(config),
+      registered: new Map(),
+      keepsPorts: false,
+      isExpected: (id) =>
+        dataDir !== null && existsSync(join(dataDir, 'services', createHash('md5').update(id).digest('hex'))),
+    }),
+  );
+  if ('text' in plan) throw new ConfigError(plan.text, plan.key);
+}
+
+/** Validates everything except services and checks. @throws ConfigError */
+export function requireStartableSettings(config: Config): void {
   const level = logLevelProblem(config.log.level);
   if (level !== null) throw new ConfigError(level, 'log_level');
   readTlsFiles(config);
@@ -24,8 +40,7 @@ export function requireStartable(config: Config): void {
     authoritySettings(config);
   } else remoteAclSettings(config);
   requireKey(config.gossip.encrypt);
-  const { dataDir, registrator } = config;
-  if (registrator.enabled !== false) {
+  if (config.registrator.enabled !== false) {
     const options = registratorOptionsOf(config, {
       hostname: hostname(),
       hostAddress: () => ({ source: '' }),
@@ -34,15 +49,6 @@ export function requireStartable(config: Config): void {
     const [problem] = validateRegistratorOptions(options);
     if (problem !== undefined) throw new ConfigError(`registrator: ${problem}`, 'registrator');
   }
-  const problem = atOnce(
-    findingProblem(
-      config.services,
-      config.checks,
-      config.enableLocalScriptChecks,
-      (id) => dataDir !== null && existsSync(join(dataDir, 'services', createHash('md5').update(id).digest('hex'))),
-    ),
-  );
-  if (problem !== undefined) throw new ConfigError(problem.text, problem.key);
 }
 
 function requireKey(encrypt: string): void {

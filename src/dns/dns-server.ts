@@ -5,7 +5,7 @@ import type { Clock, Logger, Metrics, Random } from '../ports/index.ts';
 import type { CatalogDependencies } from './catalog.ts';
 import type { DnsOptions } from './dns-options.ts';
 import { messageOf } from './forwarder.ts';
-import { RecursorClient, resolveRecursors } from './recursor.ts';
+import { type Recursor, RecursorClient, resolveRecursors } from './recursor.ts';
 import { Responder } from './responder.ts';
 import { listenTcp } from './tcp-listener.ts';
 import { type Listener, type ListenerDependencies, listenUdp } from './udp-listener.ts';
@@ -37,8 +37,11 @@ export interface DnsServer {
   start(addresses: readonly DnsAddress[]): Promise<readonly DnsAddress[]>;
   /** Closes all sockets; queries in progress get no answer. */
   stop(): Promise<void>;
-  /** Takes over new options, except for `domain` and `altDomain`. Rejects, and keeps the old ones, when a recursor is invalid. */
-  reload(options: DnsOptions): Promise<void>;
+  /**
+   * Resolves the recursors of new options and changes nothing yet. Rejects when a recursor is invalid.
+   * @returns a function that activates the options, except for `domain` and `altDomain`.
+   */
+  prepareReload(options: DnsOptions): Promise<() => void>;
 }
 
 export function createDnsServer(dependencies: DnsServerDependencies): DnsServer {
@@ -49,8 +52,7 @@ export function createDnsServer(dependencies: DnsServerDependencies): DnsServer 
   let recursing: boolean | null = null;
   let listeners: Listener[] = [];
 
-  const apply = async (next: DnsOptions): Promise<void> => {
-    const recursors = await resolveRecursors(next.recursors);
+  const apply = (next: DnsOptions, recursors: readonly Recursor[]): void => {
     options = next;
     responder = new Responder({ ...dependencies, recursorClient }, next, recursors);
     if (recursing !== recursors.length > 0) {
@@ -68,7 +70,7 @@ export function createDnsServer(dependencies: DnsServerDependencies): DnsServer 
   return {
     stop,
     async start(addresses) {
-      await apply(options);
+      apply(options, await resolveRecursors(options.recursors));
       const forListeners: ListenerDependencies = {
         clock,
         logger,
@@ -96,8 +98,9 @@ export function createDnsServer(dependencies: DnsServerDependencies): DnsServer 
       }
       return bound;
     },
-    async reload(next) {
-      await apply({ ...next, domain: options.domain, altDomain: options.altDomain });
+    async prepareReload(next) {
+      const recursors = await resolveRecursors(next.recursors);
+      return () => apply({ ...next, domain: options.domain, altDomain: options.altDomain }, recursors);
     },
   };
 }

@@ -2,7 +2,7 @@
  * Rights over the agent itself and what is registered at it: one entry an endpoint says what it takes. While ACLs are
  * off the endpoints stay as they are.
  */
-import type { CheckDefinition, HealthCheck, ServiceDefinition } from '../model/index.ts';
+import type { HealthCheck } from '../model/index.ts';
 import type { Authorizer } from '../server/index.ts';
 import { HttpError } from './answer.ts';
 import type { Api } from './api.ts';
@@ -38,7 +38,8 @@ const changesCheck: Guard = (api, authorizer, { name }) => {
   if (name === '') return;
   const check = api.agent.checks().get(name);
   if (check === undefined) throw new HttpError(500, `Unknown check ${JSON.stringify(name)}`);
-  requireCheck(api, authorizer, check.ServiceName);
+  // The check keeps the old name when its service is registered again under another one.
+  requireCheck(api, authorizer, api.agent.services().get(check.ServiceID)?.Service ?? '');
 };
 const readsService: Guard = (_, authorizer, { name }) => {
   if (!authorizer.may('service:read', name)) throw denied();
@@ -48,7 +49,7 @@ const readsServiceById: Guard = (api, authorizer, { name }) => {
   if (service !== undefined && !authorizer.may('service:read', service.Service)) throw denied();
 };
 
-/** Lists are narrowed by their handlers, and registrations are looked at when their body is read. */
+/** Handlers filter lists. The agent authorizes a change to a service or check in full when it applies the change. */
 const guards: Readonly<Record<string, Guard>> = {
   '/v1/agent/self': agentRead,
   '/v1/agent/host': (_, authorizer) => {
@@ -97,28 +98,6 @@ export function guardOf(api: Api, { pattern }: Endpoint): ((request: ApiRequest)
     const authorizer = await authorize(api, request);
     if (authorizer !== null) guard(api, authorizer, request);
   };
-}
-
-/** Registering takes rights over the service, over what its ID names now, and over what it is a proxy for. */
-export function requireRegistration(api: Api, authorizer: Authorizer | null, definition: ServiceDefinition): void {
-  if (authorizer === null) return;
-  requireService(authorizer, definition.name);
-  const replaced = api.agent.services().get(definition.id || definition.name);
-  if (replaced !== undefined) requireService(authorizer, replaced.Service);
-  if (definition.kind === 'connect-proxy') {
-    requireService(authorizer, definition.proxy?.DestinationServiceName ?? '');
-  }
-  const sidecar = definition.connect?.sidecarService;
-  if (sidecar !== undefined) requireService(authorizer, sidecar.name || `${definition.name}-sidecar-proxy`);
-}
-
-/** A check takes rights over its service, one without a service over the node. */
-export function requireCheckRegistration(api: Api, authorizer: Authorizer | null, definition: CheckDefinition): void {
-  if (authorizer === null) return;
-  const service = definition.serviceId ? api.agent.services().get(definition.serviceId) : undefined;
-  requireCheck(api, authorizer, service?.Service ?? '');
-  const replaced = api.agent.checks().get(definition.id || (definition.name ?? ''));
-  if (replaced !== undefined) requireCheck(api, authorizer, replaced.ServiceName);
 }
 
 export function seesLocalCheck(authorizer: Authorizer, check: HealthCheck): boolean {

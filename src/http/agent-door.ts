@@ -128,6 +128,14 @@ export interface LocalRecords<T> extends Iterable<readonly [id: string, record: 
   values(): Iterable<T>;
 }
 
+/** The client that requests a change to a service or check. */
+export interface Requester {
+  /** The token of the request itself; "" means the default token at the time of each sync. */
+  readonly token: string;
+  /** null while ACLs are off. */
+  readonly authorizer: Authorizer | null;
+}
+
 export interface AgentDoor {
   readonly nodeName: string;
   readonly datacenter: string;
@@ -153,17 +161,17 @@ export interface AgentDoor {
    */
   registerService(
     definition: ServiceDefinition,
-    options: { readonly token: string; readonly replaceExistingChecks: boolean },
+    options: Requester & { readonly replaceExistingChecks: boolean },
   ): Promise<void>;
   /** Removes the service, its checks and its sidecar; an unknown ID succeeds. */
-  deregisterService(id: string): Promise<void>;
-  registerCheck(definition: CheckDefinition, options: { readonly token: string }): Promise<void>;
-  deregisterCheck(id: string): Promise<void>;
+  deregisterService(id: string, requester: Requester): Promise<void>;
+  registerCheck(definition: CheckDefinition, requester: Requester): Promise<void>;
+  deregisterCheck(id: string, requester: Requester): Promise<void>;
   /** @throws AgentRequestError (500) `CheckID "x" does not have associated TTL`. */
-  updateTtlCheck(id: string, status: CheckStatus, output: string): Promise<void>;
+  updateTtlCheck(id: string, status: CheckStatus, output: string, requester: Requester): Promise<void>;
   /** @throws AgentRequestError (404) `No service registered with ID "x"`. */
-  setServiceMaintenance(id: string, enable: boolean, reason: string, token: string): Promise<void>;
-  setNodeMaintenance(enable: boolean, reason: string, token: string): Promise<void>;
+  setServiceMaintenance(id: string, enable: boolean, reason: string, requester: Requester): Promise<void>;
+  setNodeMaintenance(enable: boolean, reason: string, requester: Requester): Promise<void>;
   join(address: string, wan: boolean): Promise<void>;
   forceLeave(node: string, prune: boolean): Promise<void>;
   /** Answers when the others know; the process ends afterwards. */
@@ -182,8 +190,8 @@ export interface AgentDoor {
 export class AgentRequestError extends Error {
   readonly statusCode: number;
 
-  constructor(statusCode: number, message: string) {
-    super(message);
+  constructor(statusCode: number, message: string, options?: ErrorOptions) {
+    super(message, options);
     this.name = 'AgentRequestError';
     this.statusCode = statusCode;
   }

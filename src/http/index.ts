@@ -10,6 +10,7 @@ export {
   type LocalRecords,
   type MetricAggregate,
   type MetricsSnapshot,
+  type Requester,
   type RegistratorDoor,
   type TimelineDoor,
 } from './agent-door.ts';

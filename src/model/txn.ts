@@ -90,5 +90,5 @@ export function isTxnRead(op: TxnOp): boolean {
   if (op.KV) return !(txnKvWriteVerbs as readonly string[]).includes(op.KV.Verb);
   const other = op.Node ?? op.Service ?? op.Check;
   if (other) return other.Verb === 'get';
-  return !op.Session;
+  return !op.Session && !op.Intention;
 }

@@ -278,6 +278,11 @@ export class StateStore {
     return this.#catalog.node(name)?.node;
   }
 
+  /** The node with exactly this ID, without index. */
+  nodeById(id: string): Node | undefined {
+    return this.#catalog.nodeById(id)?.node;
+  }
+
   /** A node's check, without index. */
   nodeCheck(node: string, checkId: string): HealthCheck | undefined {
     return this.#catalog.node(node)?.checks.map.get(checkId.toLowerCase());

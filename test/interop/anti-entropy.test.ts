@@ -106,8 +106,8 @@ function openAgent(world: RoutedWorld, identity: NodeIdentity, settings: Setting
     registerCheck: (definition, options) => registry.registerCheck(definition, { ...options, origin: 'api' }),
     deregisterCheck: async (id: string) => void (await registry.deregisterCheck(id)),
     updateTtlCheck: (id, status, output) => registry.updateTtlCheck(id, status, output),
-    setServiceMaintenance: (id, enable, reason, token) => registry.setServiceMaintenance(id, enable, reason, token),
-    setNodeMaintenance: (enable, reason, token) => registry.setNodeMaintenance(enable, reason, token),
+    setServiceMaintenance: (id, enable, reason, { token }) => registry.setServiceMaintenance(id, enable, reason, token),
+    setNodeMaintenance: (enable, reason, { token }) => registry.setNodeMaintenance(enable, reason, token),
   } as Partial<AgentDoor> as AgentDoor;
   const http = createHttpServer({
     caller,

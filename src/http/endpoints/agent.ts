@@ -17,16 +17,9 @@ import {
 } from '../../model/index.ts';
 import { type LogLevel, sleep } from '../../ports/index.ts';
 import type { Authorizer } from '../../server/index.ts';
-import {
-  authorize,
-  denied,
-  guardOf,
-  requireCheckRegistration,
-  requireRegistration,
-  seesLocalCheck,
-} from '../agent-acl.ts';
+import { authorize, denied, guardOf, seesLocalCheck } from '../agent-acl.ts';
 import { type Answer, badRequest, Body, empty, HttpError, json, jsonBody, text } from '../answer.ts';
-import type { LocalRecords } from '../agent-door.ts';
+import type { LocalRecords, Requester } from '../agent-door.ts';
 import type { Api } from '../api.ts';
 import { decodeBody, string, struct } from '../json/decode.ts';
 import { checkDefinitionBody, serviceDefinitionBody } from '../json/definition-body.ts';
@@ -58,7 +51,9 @@ export function agentEndpoints(api: Api): readonly Endpoint[] {
     },
   });
   const ttl = (pattern: RouteWith<'PUT'>, status: CheckStatus): Endpoint =>
-    put(pattern, (request) => agent.updateTtlCheck(request.name, status, request.query.get('note')));
+    put(pattern, async (request) =>
+      agent.updateTtlCheck(request.name, status, request.query.get('note'), await requesterOf(api, request)),
+    );
   return [
     get('/v1/agent/self', async (request) => jsonBody(await agentSelfBody(await agent.self(), request))),
     get('/v1/agent/host', async (request) => json(request, await collectHostInfo(api.clock))),
@@ -70,25 +65,30 @@ export function agentEndpoints(api: Api): readonly Endpoint[] {
     put('/v1/agent/leave', () => agent.leave()),
     put('/v1/agent/force-leave/', (request) => agent.forceLeave(request.name, request.query.has('prune'))),
     put('/v1/agent/reload', () => agent.reload()),
-    put('/v1/agent/maintenance', (request) =>
-      agent.setNodeMaintenance(parseEnable(request), request.query.get('reason'), request.token),
+    put('/v1/agent/maintenance', async (request) =>
+      agent.setNodeMaintenance(parseEnable(request), request.query.get('reason'), await requesterOf(api, request)),
     ),
     { pattern: '/v1/agent/token/', methods: { PUT: (request) => setAgentToken(api, request) } },
     get('/v1/agent/service/', (request) => readService(api, request)),
     put('/v1/agent/service/register', (request) => registerService(api, request)),
     put('/v1/agent/service/deregister/', async (request) => {
       if (request.name === '') throw new HttpError(500, 'ServiceID missing');
-      await agent.deregisterService(request.name);
+      await agent.deregisterService(request.name, await requesterOf(api, request));
     }),
     put('/v1/agent/service/maintenance/', async (request) => {
       if (request.name === '') throw new HttpError(400, 'Missing service ID');
       const enable = parseEnable(request);
-      await agent.setServiceMaintenance(request.name, enable, request.query.get('reason'), request.token);
+      await agent.setServiceMaintenance(
+        request.name,
+        enable,
+        request.query.get('reason'),
+        await requesterOf(api, request),
+      );
     }),
     put('/v1/agent/check/register', (request) => registerCheck(api, request)),
     put('/v1/agent/check/deregister/', async (request) => {
       if (request.name === '') throw new HttpError(500, 'CheckID missing');
-      await agent.deregisterCheck(request.name);
+      await agent.deregisterCheck(request.name, await requesterOf(api, request));
     }),
     ttl('/v1/agent/check/pass/', 'passing'),
     ttl('/v1/agent/check/warn/', 'warning'),
@@ -299,23 +299,25 @@ async function waitForLocalChange(api: Api, request: ApiRequest, changed: () => 
   }
 }
 
+async function requesterOf(api: Api, request: ApiRequest): Promise<Requester> {
+  return { token: request.ownToken, authorizer: await authorize(api, request) };
+}
+
 async function registerService(api: Api, request: ApiRequest): Promise<void> {
   const given = decodeBody<ServiceDefinition>(await request.body(), serviceDefinitionBody);
   const definition: ServiceDefinition = { name: '', ...given };
   const problem = serviceDefinitionProblem(definition);
   if (problem !== null) throw new HttpError(400, problem);
-  requireRegistration(api, await authorize(api, request), definition);
-  const { query, token } = request;
+  const { query } = request;
   const replace = query.has('replace-existing-checks') && parseBool(query.get('replace-existing-checks')) !== false;
-  await api.agent.registerService(definition, { token, replaceExistingChecks: replace });
+  await api.agent.registerService(definition, { ...(await requesterOf(api, request)), replaceExistingChecks: replace });
 }
 
 async function registerCheck(api: Api, request: ApiRequest): Promise<void> {
   const definition = decodeBody<CheckDefinition>(await request.body(), checkDefinitionBody);
   const problem = checkDefinitionProblem(definition);
   if (problem !== null) throw new HttpError(400, problem);
-  requireCheckRegistration(api, await authorize(api, request), definition);
-  await api.agent.registerCheck(definition, { token: request.token });
+  await api.agent.registerCheck(definition, await requesterOf(api, request));
 }
 
 interface CheckUpdate {
@@ -329,7 +331,7 @@ async function updateCheck(api: Api, request: ApiRequest): Promise<void> {
   if (!isCheckStatus(Status)) throw new HttpError(400, `Invalid check status: '${Status}'`);
   // The token's rights or the check's owner can change while the body arrives.
   await guardOf(api, { pattern: '/v1/agent/check/update/', methods: {} })?.(request);
-  await api.agent.updateTtlCheck(request.name, Status, Output);
+  await api.agent.updateTtlCheck(request.name, Status, Output, await requesterOf(api, request));
 }
 
 function parseEnable(request: ApiRequest): boolean {

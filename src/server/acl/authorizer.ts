@@ -43,6 +43,21 @@ class NameRules {
   readonly prefixes = new Map<string, Access>();
   /** Lengths that prefixes have, greatest first. */
   #lengths: readonly number[] = [];
+  #lowerCased: NameRules | undefined;
+
+  /** The same rules with lower-case names. Of two spellings of one name, the one that allows more decides. */
+  get lowerCased(): NameRules {
+    if (this.#lowerCased !== undefined) return this.#lowerCased;
+    const rules = new NameRules();
+    for (const match of ['exact', 'prefixes'] as const) {
+      for (const [name, access] of this[match]) {
+        const key = name.toLowerCase();
+        const other = rules[match].get(key);
+        if (other === undefined || (access !== 'deny' && !includes(other, access))) rules[match].set(key, access);
+      }
+    }
+    return (this.#lowerCased = rules.seal());
+  }
 
   seal(): this {
     this.#lengths = [...new Set([...this.prefixes.keys()].map((prefix) => prefix.length))].sort((a, b) => b - a);
@@ -114,6 +129,17 @@ export class Authorizer {
     if (kind === 'intention' && name === '*') return this.#mayWildcard(rules, wanted);
     const given = rules?.find(name);
     return given === undefined ? this.#default : includes(given, wanted);
+  }
+
+  /**
+   * For nodes and services, whose names the catalog compares without regard to case: a rule that restricts `db` also
+   * restricts `DB`. It never allows what {@link may} denies.
+   */
+  mayIgnoringCase(right: `${'node' | 'service' | 'session'}:${'read' | 'write'}`, name: string): boolean {
+    if (!this.may(right, name)) return false;
+    const [kind, wanted] = right.split(':') as [RuleKind, Access];
+    const given = this.#kinds.get(kind)?.lowerCased.find(name.toLowerCase());
+    return given === undefined || includes(given, wanted);
   }
 
   /** Reading what is meant for all services takes the right for any, writing it the right for all. */

@@ -10,20 +10,18 @@ import {
   type CallRequest,
   type CheckServiceNode,
   type ConfigEntryBody,
-  type DeregisterRequest,
   type HealthCheck,
   isConfigEntryKind,
   type NodeInfo,
   type PreparedQuery,
-  type RegisterRequest,
   type TxnOp,
-  type Unindexed,
 } from '../../model/index.ts';
 import { inTurns, selecting } from '../../ports/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import { isUuid, namingKeys } from '../../state/index.ts';
 import { readRequest } from '../connect-ca.ts';
 import type { Authorizer } from './authorizer.ts';
+import { deniedCatalogOps, mayDeregister, mayRegister } from './catalog-guards.ts';
 import { type AclResolver, permissionDenied } from './resolver.ts';
 import {
   narrowingDump,
@@ -182,8 +180,9 @@ export const guards: Guards = {
     },
   },
   'Session.Apply': {
-    allows: ({ authorizer, store }, { Op, Session }) => {
-      if (Op === 'create') return authorizer.may('session:write', Session.Node ?? '');
+    allows: (caller, { Op, Session }) => {
+      const { authorizer, store } = caller;
+      if (Op === 'create') return mayWriteOnNode(caller, 'session:write', Session.Node ?? '');
       const found = Session.ID ? store.session(Session.ID).result : null;
       // There is nothing to keep from anybody.
       return found === null || authorizer.may('session:write', found[0].Node);
@@ -213,7 +212,7 @@ export const guards: Guards = {
     },
     narrow: narrowTxn,
   },
-  'Coordinate.Update': { allows: ({ authorizer }, { Node }) => authorizer.may('node:write', Node) },
+  'Coordinate.Update': { allows: (caller, { Node }) => mayWriteOnNode(caller, 'node:write', Node) },
   'Coordinate.ListDatacenters': open,
   'Coordinate.ListNodes': {
     narrow: async (caller, reply) => ({ ...reply, Coordinates: await seenBy(caller, reply.Coordinates, seesNode) }),
@@ -443,74 +442,6 @@ function* narrowingNames<T>(
   return seen;
 }
 
-/** A service may be registered again with what the node is already, without rights over the node. */
-function mayRegister({ authorizer, store }: Caller, request: RegisterRequest): boolean {
-  const node = store.node(request.Node);
-  if (node === undefined || changesNode(node, request)) {
-    if (!authorizer.may('node:write', request.Node)) return false;
-  }
-  const { Service } = request;
-  if (Service) {
-    if (!authorizer.may('service:write', Service.Service)) return false;
-    const replaced = store.nodeService(request.Node, Service.ID || Service.Service);
-    if (replaced !== undefined && !authorizer.may('service:write', replaced.Service)) return false;
-  }
-  const checks = [...(request.Check ? [request.Check] : []), ...(request.Checks ?? [])];
-  return checks.every((check) => mayRegisterCheck({ authorizer, store }, request, check));
-}
-
-function mayRegisterCheck(
-  { authorizer, store }: Pick<Caller, 'authorizer' | 'store'>,
-  request: RegisterRequest,
-  check: Unindexed<HealthCheck>,
-): boolean {
-  if (check.Node && check.Node !== request.Node) {
-    throw new CallError(
-      `Node '${check.Node}' for check '${check.CheckID}' doesn't match register request node '${request.Node}'`,
-    );
-  }
-  if (!check.ServiceID) return authorizer.may('node:write', request.Node);
-  const own = request.Service;
-  if (own && (own.ID || own.Service) === check.ServiceID) return true;
-  const service = store.nodeService(request.Node, check.ServiceID);
-  if (service === undefined) throw new CallError(`Unknown service '${check.ServiceID}' for check '${check.CheckID}'`);
-  return authorizer.may('service:write', service.Service);
-}
-
-function changesNode(node: NonNullable<ReturnType<StateStore['node']>>, request: RegisterRequest): boolean {
-  if (request.SkipNodeUpdate === true) return false;
-  const same = (
-    a: Readonly<Record<string, string>> | null,
-    b: Readonly<Record<string, string>> | null | undefined,
-  ): boolean => {
-    const left = Object.entries(a ?? {});
-    const right = b ?? {};
-    return left.length === Object.keys(right).length && left.every(([name, value]) => right[name] === value);
-  };
-  return (
-    node.ID !== (request.ID ?? '') ||
-    node.Node !== request.Node ||
-    node.Address !== request.Address ||
-    node.Datacenter !== request.Datacenter ||
-    !same(node.TaggedAddresses, request.TaggedAddresses) ||
-    !same(node.Meta, request.NodeMeta)
-  );
-}
-
-/** Who may write the node may take anything off it, also where the rights over a service have gone. */
-function mayDeregister({ authorizer, store }: Caller, request: DeregisterRequest): boolean {
-  if (authorizer.may('node:write', request.Node)) return true;
-  if (request.ServiceID) {
-    const service = store.nodeService(request.Node, request.ServiceID);
-    if (service === undefined) throw new CallError(`Unknown service '${request.ServiceID}'`);
-    return authorizer.may('service:write', service.Service);
-  }
-  if (!request.CheckID) return false;
-  const check = store.nodeCheck(request.Node, request.CheckID);
-  if (check === undefined) throw new CallError(`Unknown check '${request.CheckID}'`);
-  return check.ServiceID !== '' && authorizer.may('service:write', check.ServiceName);
-}
-
 function mayWriteConfigEntry(authorizer: Authorizer, entry: ConfigEntryBody): boolean {
   switch (entry.Kind) {
     case 'proxy-defaults':
@@ -526,10 +457,13 @@ function txnErrors(
   caller: Caller,
   ops: readonly TxnOp[],
 ): readonly { readonly OpIndex: number; readonly What: string }[] {
-  return ops.flatMap((op, OpIndex) => (mayTxnOp(caller, op) ? [] : [{ OpIndex, What: permissionDenied().message }]));
+  const denied = deniedCatalogOps(caller, ops);
+  return ops.flatMap((op, OpIndex) =>
+    denied.has(OpIndex) || !mayTxnOp(caller, op) ? [{ OpIndex, What: permissionDenied().message }] : [],
+  );
 }
 
-/** Reads are narrowed afterwards. */
+/** Decides the operations outside the catalog. Reads are narrowed afterwards. */
 function mayTxnOp({ authorizer, store }: Caller, op: TxnOp): boolean {
   if (op.KV) {
     const { Verb, DirEnt } = op.KV;
@@ -537,28 +471,18 @@ function mayTxnOp({ authorizer, store }: Caller, op: TxnOp): boolean {
     if (Verb === 'check-session' || Verb === 'check-index') return authorizer.may('key:read', DirEnt.Key);
     return mayWriteKey(authorizer, Verb, DirEnt.Key);
   }
-  if (op.Node) return op.Node.Verb === 'get' || authorizer.may('node:write', op.Node.Node.Node);
-  if (op.Service) {
-    const { Verb, Node, Service } = op.Service;
-    if (Verb === 'get') return true;
-    const replaced = store.nodeService(Node, Service.ID || Service.Service);
-    return (
-      authorizer.may('service:write', Service.Service || (replaced?.Service ?? '')) &&
-      (replaced === undefined || authorizer.may('service:write', replaced.Service))
-    );
-  }
-  if (op.Check) {
-    const { Verb, Check } = op.Check;
-    if (Verb === 'get') return true;
-    const before = store.nodeCheck(Check.Node, Check.CheckID);
-    const service = Check.ServiceID ? store.nodeService(Check.Node, Check.ServiceID)?.Service : before?.ServiceName;
-    return service ? authorizer.may('service:write', service) : authorizer.may('node:write', Check.Node);
-  }
+  if (op.Node ?? op.Service ?? op.Check) return true;
   if (op.Session) {
     const found = op.Session.Session.ID ? store.session(op.Session.Session.ID).result : null;
     return authorizer.may('session:write', found?.[0].Node ?? op.Session.Session.Node ?? '');
   }
-  return true;
+  // The state store applies an intention without the endpoint's validation, and a create can replace one by its ID.
+  return !op.Intention || authorizer.may('intention:write', '*');
+}
+
+/** The request can spell the name of a node differently from the catalog. */
+function mayWriteOnNode({ authorizer, store }: Caller, right: 'node:write' | 'session:write', node: string): boolean {
+  return [node, store.node(node)?.Node ?? node].every((name) => authorizer.mayIgnoringCase(right, name));
 }
 
 function narrowTxn<R extends CallReply<'Txn.Apply'>>({ authorizer }: Caller, reply: R): R {

@@ -31,7 +31,13 @@ describe('persisted registrations', () => {
     // md5 of `web-1`
     expect([...files.files.keys()]).toEqual(['services/a2e3a94e0befb3546bfea8a1cb24ac48']);
     const document = JSON.parse([...files.files.values()][0]!) as Record<string, unknown>;
-    expect(Object.keys(document)).toEqual(['Token', 'Service', 'Source', 'LocallyRegisteredAsSidecar']);
+    expect(Object.keys(document)).toEqual([
+      'Token',
+      'TokenIsExplicit',
+      'Service',
+      'Source',
+      'LocallyRegisteredAsSidecar',
+    ]);
     expect(document).toMatchObject({
       Token: 't',
       Source: 'remote',

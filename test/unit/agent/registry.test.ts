@@ -198,8 +198,7 @@ describe('the registry', () => {
     for (let restarts = 0; restarts < 2; restarts++) {
       agent = build(clock, files, { fromApi: true, fromFiles: true });
       await agent.server.start();
-      await agent.registry.replaceFileDefinitions(definitions, []);
-      await agent.registry.restore();
+      await agent.registry.restore(definitions, []);
       expect(statuses(agent)).toEqual(dead);
     }
     await registerAll(agent);

@@ -305,11 +305,13 @@ describe('recursors', () => {
     const { server, options, port } = await serve();
     const ask = async (): Promise<number> => codeAt(await askUdp(port, query('www.example.com'), patienceMs));
     expect(await ask()).toBe(5);
-    await server.reload({ ...options, recursors: [`${host}:${upstream.port}`] });
+    (await server.prepareReload({ ...options, recursors: [`${host}:${upstream.port}`] }))();
     expect(await ask()).toBe(0);
-    await expect(server.reload({ ...options, recursors: ['::'] })).rejects.toThrow('Invalid recursor address: ::');
+    await expect(server.prepareReload({ ...options, recursors: ['::'] })).rejects.toThrow(
+      'Invalid recursor address: ::',
+    );
     expect(await ask()).toBe(0);
-    await server.reload({ ...options, recursors: [] });
+    (await server.prepareReload({ ...options, recursors: [] }))();
     expect(await ask()).toBe(5);
   });
 

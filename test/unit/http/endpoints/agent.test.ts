@@ -44,6 +44,8 @@ function withService(harness: Harness, ...checks: HealthCheck[]): void {
   harness.changed();
 }
 
+const anonymous = { token: '', authorizer: null };
+
 describe('registering', () => {
   test('a body becomes a definition: any case, aliases, durations as text or nanoseconds', async () => {
     const { put, asked } = await start();
@@ -90,7 +92,7 @@ describe('registering', () => {
             },
           },
         },
-        { token: 't', replaceExistingChecks: true },
+        { token: 't', authorizer: null, replaceExistingChecks: true },
       ],
     ]);
   });
@@ -127,7 +129,7 @@ describe('registering', () => {
     const { put, asked } = await start();
     await put('/v1/agent/check/register', '{"ID":"i","Name":"n","Args":["true"],"Interval":"10s"} and so on');
     expect(asked).toEqual([
-      ['registerCheck', { id: 'i', name: 'n', scriptArgs: ['true'], intervalMs: 10_000 }, { token: '' }],
+      ['registerCheck', { id: 'i', name: 'n', scriptArgs: ['true'], intervalMs: 10_000 }, anonymous],
     ]);
     expect(await put('/v1/agent/check/register', { TTL: '1s' })).toMatchObject({
       status: 400,
@@ -138,14 +140,18 @@ describe('registering', () => {
 
 describe('changes', () => {
   test.each<[string, unknown, unknown[]]>([
-    ['/v1/agent/service/deregister/a%2Fb', '', ['deregisterService', 'a/b']],
-    ['/v1/agent/check/deregister/c', '', ['deregisterCheck', 'c']],
-    ['/v1/agent/check/pass/c?note=fine', '', ['updateTtlCheck', 'c', 'passing', 'fine']],
-    ['/v1/agent/check/warn/c', '', ['updateTtlCheck', 'c', 'warning', '']],
-    ['/v1/agent/check/fail/c', '', ['updateTtlCheck', 'c', 'critical', '']],
-    ['/v1/agent/check/update/c', { status: 'warning', output: 'slow' }, ['updateTtlCheck', 'c', 'warning', 'slow']],
-    ['/v1/agent/maintenance?enable=t&reason=oil', '', ['setNodeMaintenance', true, 'oil', '']],
-    ['/v1/agent/service/maintenance/web-1?enable=false', '', ['setServiceMaintenance', 'web-1', false, '', '']],
+    ['/v1/agent/service/deregister/a%2Fb', '', ['deregisterService', 'a/b', anonymous]],
+    ['/v1/agent/check/deregister/c', '', ['deregisterCheck', 'c', anonymous]],
+    ['/v1/agent/check/pass/c?note=fine', '', ['updateTtlCheck', 'c', 'passing', 'fine', anonymous]],
+    ['/v1/agent/check/warn/c', '', ['updateTtlCheck', 'c', 'warning', '', anonymous]],
+    ['/v1/agent/check/fail/c', '', ['updateTtlCheck', 'c', 'critical', '', anonymous]],
+    [
+      '/v1/agent/check/update/c',
+      { status: 'warning', output: 'slow' },
+      ['updateTtlCheck', 'c', 'warning', 'slow', anonymous],
+    ],
+    ['/v1/agent/maintenance?enable=t&reason=oil', '', ['setNodeMaintenance', true, 'oil', anonymous]],
+    ['/v1/agent/service/maintenance/web-1?enable=false', '', ['setServiceMaintenance', 'web-1', false, '', anonymous]],
     ['/v1/agent/join/10.0.0.1?wan=1', '', ['join', '10.0.0.1', true]],
     ['/v1/agent/force-leave/n2?prune', '', ['forceLeave', 'n2', true]],
     ['/v1/agent/leave', '', ['leave']],
@@ -187,10 +193,10 @@ describe('changes', () => {
     await send('PUT', '/v1/agent/check/register?token=q', { body, headers: { ...bearer, 'X-Consul-Token': 'h' } });
     await send('PUT', '/v1/agent/check/register', { body, headers: { Authorization: 'Basic b' } });
     expect(asked.map(([, , options]) => options)).toEqual([
-      { token: 'b' },
-      { token: 'h' },
-      { token: 'q' },
-      { token: '' },
+      { token: 'b', authorizer: null },
+      { token: 'h', authorizer: null },
+      { token: 'q', authorizer: null },
+      { token: '', authorizer: null },
     ]);
   });
 });

@@ -1,0 +1,65 @@
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { TestAgent } from '../helpers/test-agent.ts';
+
+const ports = { sidecar_min_port: 21_000, sidecar_max_port: 21_000 };
+const checkOf = (id: string) => ({ id: `on-${id}`, name: 'check', service_id: id, ttl: '10h' });
+const withSidecar = (name: string, check: object = { ttl: '10h' }) => ({
+  name,
+  connect: { sidecar_service: { checks: [check] } },
+});
+const script = { args: ['true'], interval: '1h' };
+
+let agent: TestAgent;
+beforeAll(async () => {
+  agent = await TestAgent.start({ mode: 'dev', config: { ports } });
+});
+afterAll(() => agent?.close());
+
+const idsOf = async (target: TestAgent, list: string): Promise<string[]> =>
+  Object.keys((await target.get(`/v1/agent/${list}`)).json as object);
+
+describe('a failed reload changes nothing', () => {
+  test.each<[string, object, string]>([
+    ['a check of a renamed service', { checks: [checkOf('web')] }, 'ServiceID "web" does not exist'],
+    ['a check of a removed sidecar', { checks: [checkOf('web-sidecar-proxy')] }, 'does not exist'],
+    ['too few sidecar ports', { services: [withSidecar('a'), withSidecar('b')] }, 'no free ports'],
+    ['a script check of a sidecar', { services: [withSidecar('a', script)] }, 'Scripts are disabled'],
+    ['an invalid recursor', { recursors: ['127.0.0.1:0'] }, 'Invalid recursor address'],
+    ['a gossip key that a start refuses', { encrypt: 'AAAA' }, 'encrypt has invalid key'],
+  ])('%s', async (_, config, message) => {
+    agent.configure({ ports, services: [withSidecar('web')] });
+    expect((await agent.put('/v1/agent/reload')).status).toBe(200);
+    agent.configure({ ports, services: [{ name: 'web2' }], node_meta: { version: '2' }, ...config });
+    expect(await agent.put('/v1/agent/reload')).toMatchObject({ status: 500, text: expect.stringContaining(message) });
+    expect(await idsOf(agent, 'services')).toEqual(['web', 'web-sidecar-proxy']);
+    expect((await agent.get('/v1/agent/self')).json).not.toMatchObject({ Meta: { version: '2' } });
+  });
+});
+
+describe('a configuration that reloads also starts', () => {
+  let server: TestAgent;
+  beforeAll(async () => {
+    server = await TestAgent.start({ config: { enable_local_script_checks: true } });
+  });
+  afterAll(() => server?.close());
+
+  test('a reload refuses a script check that the new configuration forbids', async () => {
+    server.configure({ checks: [{ name: 'script', ...script }] });
+    expect((await server.put('/v1/agent/reload')).text).toContain('Scripts are disabled');
+  });
+
+  test('checks of files can belong to a sidecar and to services from the API, even to one that is gone', async () => {
+    for (const Name of ['api', 'gone']) await server.put('/v1/agent/service/register', { Name });
+    server.configure({ services: [withSidecar('web')], checks: ['api', 'gone', 'web-sidecar-proxy'].map(checkOf) });
+    expect(await server.put('/v1/agent/reload')).toMatchObject({ status: 200 });
+    await server.put('/v1/agent/service/deregister/gone');
+    await server.restart();
+    expect(await idsOf(server, 'checks')).toEqual(['on-api', 'on-web-sidecar-proxy', 'service:web-sidecar-proxy']);
+    expect(server.log).toContain('Skipped a check whose service was deregistered');
+  });
+
+  test('a check of a service that never existed still prevents the start', async () => {
+    server.configure({ checks: [checkOf('typo')] });
+    await expect(server.restart()).rejects.toThrow('the agent exited with code 1');
+  });
+});
