@@ -5,7 +5,7 @@ import { copyFileSync, lstatSync, mkdirSync, readFileSync, realpathSync, unlinkS
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-const root = fileURLToPath(new URL('..', import.meta.url));
+const root = fileURLToPath(new URL('../..', import.meta.url));
 const { name, bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 const { npm_config_global: isGlobal, npm_config_global_prefix: prefix, _PACOTE_NO_PREPARE_: gitAddress } = process.env;
 

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-const root = fileURLToPath(new URL('..', import.meta.url));
+const root = fileURLToPath(new URL('../..', import.meta.url));
 const stamp = join(root, 'node_modules', '.portolan-lock');
 
 function run(what, command, args) {
@@ -37,7 +37,7 @@ if (major < 20 || (major === 20 && minor < 19)) {
 function bundleIsFresh() {
   const bundle = join(root, 'dist', 'portolan.js');
   if (!existsSync(bundle)) return false;
-  const inputs = [join(root, 'package.json'), join(root, '.ci', 'build.mjs')].map((file) => statSync(file).mtimeMs);
+  const inputs = [join(root, 'package.json'), join(root, 'deploy', 'build', 'build.mjs')].map((file) => statSync(file).mtimeMs);
   return statSync(bundle).mtimeMs >= Math.max(newestMtimeMs(join(root, 'src')), ...inputs);
 }
 
@@ -67,5 +67,5 @@ function installPackages() {
 if (process.argv.includes('--bundle') && bundleIsFresh()) process.exit(0);
 installPackages();
 if (process.argv.includes('--build') || process.argv.includes('--bundle')) {
-  if (!bundleIsFresh()) run('Building dist/portolan.js', process.execPath, ['.ci/build.mjs']);
+  if (!bundleIsFresh()) run('Building dist/portolan.js', process.execPath, ['deploy/build/build.mjs']);
 }

@@ -6,9 +6,9 @@ import { fileURLToPath } from 'node:url';
 import { existsSync } from 'node:fs';
 import { execFileSync } from 'node:child_process';
 import { build } from 'esbuild';
-import { contentsOf } from './contents.mjs';
+import { contentsOf } from './third-party.mjs';
 
-const root = new URL('..', import.meta.url);
+const root = new URL('../..', import.meta.url);
 const manifest = JSON.parse(await readFile(new URL('package.json', root), 'utf8'));
 const { version } = manifest;
 
@@ -202,7 +202,7 @@ async function buildPart(entry, name) {
       PORTOLAN_REVISION: JSON.stringify(revision()),
       'import.meta.url': 'portolanPartUrl',
     },
-    inject: ['.ci/part-url.mjs'],
+    inject: ['deploy/build/part-url.mjs'],
     ...(name === firstPart ? {} : { banner: { js: partBegins }, footer: { js: partEnds } }),
     logLevel: 'warning',
   });

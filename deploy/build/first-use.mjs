@@ -5,12 +5,12 @@ import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, renameSync,
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-const root = fileURLToPath(new URL('..', import.meta.url));
-const sources = ['package.json', 'tsconfig.json', 'src', '.ci'];
+const root = fileURLToPath(new URL('../..', import.meta.url));
+const sources = ['package.json', 'tsconfig.json', 'src', 'deploy/build'];
 
 /** Installs packages and builds, where `folder` has the sources. */
 function build(folder) {
-  const { status } = spawnSync(process.execPath, [join(folder, '.ci', 'setup.mjs'), '--bundle'], {
+  const { status } = spawnSync(process.execPath, [join(folder, 'deploy', 'build', 'setup.mjs'), '--bundle'], {
     stdio: ['ignore', 2, 2],
   });
   if (status !== 0) process.exit(1);
