@@ -1,14 +1,14 @@
 /**
- * gRPC checks: one call of `grpc.health.v1.Health/Check` over HTTP/2. The two messages have one field each and are
- * written by hand. The gRPC library is not used, because it cannot close a connection whose handshake is pending.
+ * gRPC checks: `grpc.health.v1.Health/Check`. The two messages have one field each and are written by hand; the gRPC
+ * library is loaded when the first such check runs.
  */
-import type { ClientHttp2Stream, IncomingHttpHeaders } from 'node:http2';
+import { isIP, type Socket } from 'node:net';
+import { checkServerIdentity } from 'node:tls';
+import type { ChannelCredentials } from '@grpc/grpc-js';
 import type { Clock } from '../ports/index.ts';
-import { dialErrorText, splitHostPort } from './dial-error.ts';
-import { look } from './network-look.ts';
-import type { CheckResult, CheckRunner } from './runner.ts';
-import { openHttp2Session } from './target-socket.ts';
-import type { CheckTls } from './tls-options.ts';
+import { splitHostPort } from './dial-error.ts';
+import type { CheckRunner } from './runner.ts';
+import { type CheckTls, secureContextOf } from './tls-options.ts';
 
 /** Status codes by number, as Go prints them. */
 const codeNames = [
@@ -32,26 +32,10 @@ const codeNames = [
 ] as const;
 /** `HealthCheckResponse.ServingStatus.SERVING`. */
 const serving = 1;
-/** The port of a target that names none, as in gRPC's name resolution. */
-const portDefault = 443;
-/** A message starts with a compression flag and a 32-bit length. */
-const prefixBytes = 5;
-/** A health response has 7 bytes; the rest is room for fields of later versions. */
+/** The library always asks for a name, and Node refuses an address as one. */
+const nameOfAddresses = 'localhost';
+/** A health response has 2 bytes; the rest is room for fields of later versions. */
 const responseBytesMax = 64 * 1024;
-
-type CodeName = (typeof codeNames)[number];
-
-/** The gRPC status for the HTTP status of a response that has no `grpc-status`, from gRPC's specification. */
-const codesOfHttpStatus: Readonly<Record<number, CodeName>> = {
-  400: 'Internal',
-  401: 'Unauthenticated',
-  403: 'PermissionDenied',
-  404: 'Unimplemented',
-  429: 'Unavailable',
-  502: 'Unavailable',
-  503: 'Unavailable',
-  504: 'Unavailable',
-};
 
 export function grpcRunner(options: {
   /** `host:port[/service]` */
@@ -64,98 +48,103 @@ export function grpcRunner(options: {
   readonly tls: CheckTls;
   readonly clock: Clock;
 }): CheckRunner {
-  const { target, useTls, userAgent } = options;
+  const { target, timeoutMs } = options;
   const slash = target.indexOf('/');
-  const authority = slash < 0 ? target : target.slice(0, slash);
+  const address = slash < 0 ? target : target.slice(0, slash);
   const service = slash < 0 ? '' : target.slice(slash + 1);
-  const address = splitHostPort(authority) ?? splitHostPort(`${authority}:${portDefault}`);
-  const onTimeout = (): CheckResult => rpcError('DeadlineExceeded', 'context deadline exceeded');
   return {
     async run(report, signal) {
-      if (address === undefined) {
-        report(rpcError('Unavailable', `invalid address ${authority}`));
-        return;
-      }
-      await look({ ...options, onTimeout, report, signal }, (end) => {
-        const fail = (error: Error): void => end(rpcError('Unavailable', dialErrorText(error, authority)));
-        const { session, close } = openHttp2Session(address, useTls ? options : undefined, fail);
-        try {
-          const stream = session.request({
-            ':method': 'POST',
-            ':path': '/grpc.health.v1.Health/Check',
-            ...(useTls && options.serverName !== undefined && { ':authority': options.serverName }),
-            'content-type': 'application/grpc',
-            'user-agent': userAgent,
-            te: 'trailers',
-          });
-          stream.on('error', fail);
-          readResponse(stream, target, end);
-          stream.end(withPrefix(encodeHealthRequest(service)));
-        } catch (error) {
-          fail(error as Error);
-        }
-        return close;
+      // Its names are those of a CommonJS module: in a part of the bundle only `default` has them.
+      const { default: grpc } = await import('@grpc/grpc-js');
+      signal.throwIfAborted();
+      const host = splitHostPort(address)?.host ?? address;
+      const isAddress = options.serverName === undefined && isIP(host) !== 0;
+      const credentials = options.useTls
+        ? grpc.credentials.createFromSecureContext(secureContextOf(options.tls, options.skipVerify), {
+            rejectUnauthorized: !options.skipVerify,
+            // Whatever name is asked for below, the certificate must be for the address.
+            ...(isAddress
+              ? { checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate) }
+              : {}),
+          })
+        : grpc.credentials.createInsecure();
+      const serverName = options.serverName ?? (isAddress ? nameOfAddresses : undefined);
+      const destroySockets = trackSockets(credentials);
+      const client = new grpc.Client(address, credentials, {
+        'grpc.primary_user_agent': options.userAgent,
+        'grpc.max_receive_message_length': responseBytesMax,
+        // A connection of its own for each run: a shared one would hide that no new one can be made.
+        'grpc.use_local_subchannel_pool': 1,
+        // What is checked is the service and not the way out: proxies of the environment know nothing of it.
+        'grpc.enable_http_proxy': 0,
+        ...(serverName === undefined ? {} : { 'grpc.ssl_target_name_override': serverName }),
       });
+      try {
+        await new Promise<void>((resolve, reject) => {
+          let timedOut = false;
+          const call = client.makeUnaryRequest(
+            '/grpc.health.v1.Health/Check',
+            (request: string) => encodeHealthRequest(request),
+            (bytes: Buffer) => decodeHealthStatus(bytes),
+            service,
+            (error, status) => {
+              timer.cancel();
+              signal.removeEventListener('abort', onAbort);
+              if (signal.aborted) {
+                reject(signal.reason as Error);
+                return;
+              }
+              if (error !== null) {
+                const code = timedOut ? 'DeadlineExceeded' : (codeNames[error.code] ?? `Code(${String(error.code)})`);
+                const desc = timedOut ? 'context deadline exceeded' : error.details;
+                report({ status: 'critical', output: `rpc error: code = ${code} desc = ${desc}` });
+              } else if (status === serving) {
+                report({ status: 'passing', output: `gRPC check ${target}: success` });
+              } else {
+                report({ status: 'critical', output: "gRPC application didn't report service healthy" });
+              }
+              resolve();
+            },
+          );
+          const onAbort = (): void => call.cancel();
+          const timer = options.clock.after(timeoutMs, () => {
+            timedOut = true;
+            call.cancel();
+          });
+          signal.addEventListener('abort', onAbort, { once: true });
+        });
+      } finally {
+        client.close();
+        destroySockets();
+      }
     },
   };
 }
 
-function rpcError(code: string, description: string): CheckResult {
-  return { status: 'critical', output: `rpc error: code = ${code} desc = ${description}` };
-}
-
-function withPrefix(message: Buffer): Buffer {
-  const prefix = Buffer.alloc(prefixBytes);
-  prefix.writeUInt32BE(message.length, 1);
-  return Buffer.concat([prefix, message]);
-}
-
-function readResponse(stream: ClientHttp2Stream, target: string, end: (result: CheckResult) => void): void {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  // A response without a message has its status in the headers instead of the trailers.
-  let metadata: IncomingHttpHeaders = {};
-  const addMetadata = (headers: IncomingHttpHeaders): void => void (metadata = { ...metadata, ...headers });
-  stream.on('response', addMetadata).on('trailers', addMetadata);
-  stream.on('data', (chunk: Buffer) => {
-    bytes += chunk.length;
-    if (bytes <= responseBytesMax) chunks.push(chunk);
-    else end(rpcError('ResourceExhausted', `the response is larger than ${responseBytesMax} bytes`));
-  });
-  stream.on('close', () => {
-    try {
-      end(resultOf(metadata, Buffer.concat(chunks), target));
-    } catch (error) {
-      end(rpcError('Internal', (error as Error).message));
-    }
-  });
-}
-
-/** @throws Error for a malformed response. */
-function resultOf(metadata: IncomingHttpHeaders, body: Buffer, target: string): CheckResult {
-  if (metadata[':status'] === undefined) return rpcError('Unavailable', 'the stream was closed without a response');
-  if (metadata['grpc-status'] === undefined) {
-    const status = Number(metadata[':status']);
-    return rpcError(codesOfHttpStatus[status] ?? 'Unknown', `HTTP status ${status} without a gRPC status`);
-  }
-  const code = Number.parseInt(String(metadata['grpc-status']), 10);
-  if (code !== 0) {
-    return rpcError(codeNames[code] ?? `Code(${code})`, percentDecoded(String(metadata['grpc-message'] ?? '')));
-  }
-  if (body.length < prefixBytes || body[0] !== 0 || body.readUInt32BE(1) !== body.length - prefixBytes) {
-    throw new Error('health response: expected one uncompressed message');
-  }
-  return decodeHealthStatus(body.subarray(prefixBytes)) === serving
-    ? { status: 'passing', output: `gRPC check ${target}: success` }
-    : { status: 'critical', output: "gRPC application didn't report service healthy" };
-}
-
-function percentDecoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
+/**
+ * `client.close()` closes a connection only gracefully, so a hung target would cost one socket per run. The library shows
+ * its sockets only to the connector of the credentials, which is why package.json pins its version.
+ * @returns a function that destroys the sockets, also those that connect later.
+ */
+function trackSockets(credentials: ChannelCredentials): () => void {
+  const sockets: Socket[] = [];
+  let isClosed = false;
+  const createConnector = credentials._createSecureConnector.bind(credentials);
+  credentials._createSecureConnector = (...args) => {
+    const connector = createConnector(...args);
+    const connect = connector.connect.bind(connector);
+    // The library destroys the socket when `connect` rejects.
+    connector.connect = (socket) => {
+      if (isClosed) return Promise.reject(new Error('the check has ended'));
+      sockets.push(socket);
+      return connect(socket);
+    };
+    return connector;
+  };
+  return () => {
+    isClosed = true;
+    for (const socket of sockets) socket.destroy();
+  };
 }
 
 /** `message HealthCheckRequest { string service = 1; }` */

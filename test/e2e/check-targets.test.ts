@@ -91,7 +91,7 @@ describe.concurrent('a check reports a result and closes its connection', () => 
     ['GRPC', 'never finishes the TLS handshake', silent, { ...short, GRPCUseTLS: true }, /DeadlineExceeded/],
     ['GRPC', 'speaks HTTP/1.1', sending(upgrade), {}, /^critical .*Unavailable/],
     ['GRPC', 'responds endlessly', endlessMessage, {}, /^critical .*ResourceExhausted/],
-    ['GRPC', 'resets the stream', () => onStream((stream) => stream.close(8)), {}, /^critical .*Unavailable/],
+    ['GRPC', 'resets the stream', () => onStream((stream) => stream.close(8)), {}, /^critical .*Canceled/],
     ['GRPC', 'resets', resetting, {}, /^critical .*Unavailable/],
   ])('when the %s target %s', async ([kind, , createTarget, options, expected], context) => {
     const { address, open } = await listen(createTarget());
