@@ -3,7 +3,6 @@
  * else, so commands that machines run every few seconds ask this way. It speaks HTTP/1.0: the answer comes in one piece
  * and ends with its connection. Whatever is out of the ordinary is for the HTTP client, which also has the words for it.
  */
-import { askBare, type Listener } from './bare-socket.ts';
 
 type Where = { readonly host: string; readonly port: number } | { readonly path: string };
 
@@ -33,38 +32,25 @@ export async function loneGet(
   const lines = [`GET ${target} HTTP/1.0`, 'Connection: close'];
   for (const [name, value] of Object.entries(headers)) lines.push(`${name}: ${value}`);
   if (lines.some((line) => notInLine.test(line))) return undefined;
-  const question = `${lines.join('\r\n')}\r\n\r\n`;
+  const socket = process.getBuiltinModule('node:net').connect(where);
+  const timer = setTimeout(() => socket.destroy(), timeoutMs);
   const chunks: Buffer[] = [];
   let size = 0;
-  let end: (isWhole: boolean) => void;
-  const ended = new Promise<boolean>((resolve) => (end = resolve));
-  const listener: Listener = {
-    onData: (chunk) => {
-      size += chunk.length;
-      if (size > answerBytesMax) end(false);
-      else chunks.push(chunk);
-    },
-    onEnd: (isWhole) => end(isWhole),
-  };
-  const close =
-    ('port' in where ? askBare(where.host, where.port, question, listener) : undefined) ??
-    ask(where, question, listener);
-  const timer = setTimeout(listener.onEnd, timeoutMs, false);
-  const isWhole = await ended;
+  const isComplete = await new Promise<boolean>((resolve) => {
+    socket
+      .on('data', (chunk: Buffer) => {
+        size += chunk.length;
+        if (size > answerBytesMax) socket.destroy();
+        else chunks.push(chunk);
+      })
+      .on('end', () => resolve(true))
+      .on('error', () => resolve(false))
+      .on('close', () => resolve(false));
+    socket.write(`${lines.join('\r\n')}\r\n\r\n`, 'latin1');
+  });
   clearTimeout(timer);
-  close();
-  return isWhole ? readAnswer(Buffer.concat(chunks)) : undefined;
-}
-
-/** @returns what closes the socket. */
-function ask(where: Where, question: string, { onData, onEnd }: Listener): () => void {
-  const socket = process.getBuiltinModule('node:net').connect(where);
-  socket
-    .on('data', onData)
-    .on('end', () => onEnd(true))
-    .on('error', () => onEnd(false));
-  socket.write(question, 'latin1');
-  return () => void socket.destroy();
+  socket.destroy();
+  return isComplete ? readAnswer(Buffer.concat(chunks)) : undefined;
 }
 
 function readAnswer(answer: Buffer): LoneAnswer | undefined {
