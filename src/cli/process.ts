@@ -1,7 +1,8 @@
 // The process: command line in, exit code out. Everything else is elsewhere.
 import { compatibleVersion, portolanRevision, portolanVersion } from '../lib/index.ts';
-import { followLoad, type HeapAim } from '../node/heap-policy.ts';
+import { followLoad, type HeapAim, isGcTuningEnabled } from '../node/heap-policy.ts';
 import { type LogOutput, openLogOutput } from '../node/log-output.ts';
+import { withSourcePositions } from '../node/stack-trace.ts';
 import { StandardOutput } from '../node/standard-output.ts';
 import { processTerminal } from '../node/terminal.ts';
 import type { Command } from './command.ts';
@@ -40,6 +41,10 @@ export function processOf(commandsAtHand: readonly Command[]): RunProcess {
 async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () => void): Promise<void> {
   // Without a listener, SIGUSR1 makes Node.js open its debugger port, on which any local user can run code.
   process.on('SIGUSR1', () => undefined);
+  // This listener is the first, so the agent's log and Node's own report both show source files.
+  process.on('uncaughtExceptionMonitor', (error: unknown) => {
+    if (error instanceof Error && error.stack !== undefined) error.stack = withSourcePositions(error.stack);
+  });
   let logOutput: LogOutput | undefined;
   let errorOutput: LogOutput | undefined;
   const openLog = (): LogOutput => (logOutput ??= openLogOutput(process.stdout));
@@ -49,7 +54,7 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
   // The start is over: its code is kept before V8 gets the flags of a long life.
   const settleIn = (): void => {
     keepCompiled();
-    followLoad(aim);
+    if (isGcTuningEnabled(process.versions.node, process.env)) followLoad(aim);
   };
   let settling = setTimeout(settleIn, longRunMs).unref();
   const settleInAfter = (delayMs: number): void => {

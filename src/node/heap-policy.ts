@@ -39,6 +39,15 @@ const youngBytesLeast = 16 * 1024 * 1024;
  */
 const youngBytesMax = 32 * 1024 * 1024;
 
+/**
+ * V8 does not promise that flags can change while it runs, so they are set only on the major versions of Node.js on
+ * which the tests pass. `PORTOLAN_GC_TUNING=off` leaves V8's defaults in place on those too.
+ */
+export function isGcTuningEnabled(nodeVersion: string, env: NodeJS.ProcessEnv): boolean {
+  const isOff = /^(off|false|0)$/i.test(env['PORTOLAN_GC_TUNING']?.trim() ?? '');
+  return !isOff && Number.parseInt(nodeVersion) in cleanUpOnce;
+}
+
 export type HeapMode = 'small' | 'fast';
 /** With `short pauses` the heap is never thrifty: what comes to a thrifty one without warning meets a long collection. */
 export type HeapAim = 'little memory' | 'short pauses';

@@ -9,6 +9,7 @@ import {
   flagsOf,
   followLoad,
   HeapPolicy,
+  isGcTuningEnabled,
   mayYoungGrow,
   refillMs,
   thriftyBytesMax,
@@ -84,7 +85,21 @@ test('thrift ends at once when everything is collected again and again', () => {
   expect(observe(policy, calm, 1)).toBe('small');
 });
 
-test('V8 leaves the young generation as it is when it is told so while it runs', () => {
+test.each([
+  ['20.19.0', undefined, true],
+  ['24.1.0', '', true],
+  ['24.1.0', 'off', false],
+  ['24.1.0', 'false', false],
+  ['25.0.0', undefined, false],
+  ['26.0.0', undefined, false],
+])('on Node.js %s with PORTOLAN_GC_TUNING=%s, tuning is enabled: %s', (version, setting, expected) => {
+  expect(isGcTuningEnabled(version, { PORTOLAN_GC_TUNING: setting })).toBe(expected);
+});
+
+/** On other versions the agent sets no flags, so what V8 does with them does not matter. */
+const isTuned = isGcTuningEnabled(process.versions.node, {});
+
+test.runIf(isTuned)('V8 leaves the young generation as it is when it is told so while it runs', () => {
   const sizeAfter = (factor: number): number => {
     const work = `
       const v8 = require('node:v8');
@@ -121,7 +136,7 @@ describe('while V8 runs', () => {
     vi.useRealTimers();
   });
 
-  test('it knows each flag that it is given, and cleans up once', () => {
+  test.runIf(isTuned)('it knows each flag that it is given, and cleans up once', () => {
     const flags = given.mock.calls.map(([flag]) => flag);
     expect(flags).toContainEqual(expect.stringMatching(/^--(no-)?optimize-for-size$/));
     expect(flags).toContainEqual(expect.stringMatching(/^--memory-reducer-(single-gc|gc-count=1)$/));
