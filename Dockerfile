@@ -9,7 +9,7 @@ FROM ${NODE_IMAGE} AS build
 WORKDIR /build
 COPY . .
 # Takes dist/portolan.js as it comes when it is newer than every source; else installs packages and builds it.
-RUN node .ci/setup.mjs --bundle
+RUN node deploy/build/setup.mjs --bundle
 
 FROM ${NODE_IMAGE}
 # As PID 1 the kernel drops every signal Node has no handler for, and Node does not reap orphans of script checks: an
@@ -26,9 +26,10 @@ COPY docker/passwd docker/group /etc/
 COPY --from=build /build/dist/portolan.js /usr/local/lib/portolan/portolan.cjs
 # Its name in the first release, for entry points that have it.
 COPY --from=build /build/dist/portolan.js /usr/local/lib/portolan/portolan.mjs
-COPY --from=build /build/dist/parts/*.cjs /usr/local/lib/portolan/parts/
+COPY --from=build /build/dist/parts/*.cjs /build/dist/parts/*.map /usr/local/lib/portolan/parts/
 COPY --from=build /build/dist/ui /usr/local/lib/portolan/ui
 COPY LICENSE /usr/local/lib/portolan/LICENSE
+COPY --from=build /build/dist/THIRD-PARTY-NOTICES.txt /build/dist/contents.cdx.json /usr/local/lib/portolan/
 COPY docker/config.json /portolan/defaults/image.json
 COPY docker/entrypoint.sh /usr/local/bin/portolan-entrypoint
 COPY docker/portolan.sh /usr/local/bin/portolan

@@ -41,7 +41,7 @@ const day = new Date().toISOString().slice(0, 10);
 writeFileSync(log, `${title}\n## ${version} (${day})\n\n${changes()}\n${before}`);
 
 show('npm', 'version', version, '--no-git-tag-version', '--allow-same-version');
-show(process.execPath, '.ci/setup.mjs', '--build');
+show(process.execPath, 'deploy/build/setup.mjs', '--build');
 
 rmSync(out, { recursive: true, force: true });
 mkdirSync(out);

@@ -6,4 +6,4 @@ const { existsSync } = require('node:fs');
 
 const run = () => require('../dist/portolan.js');
 if (existsSync(`${__dirname}/../dist/portolan.js`)) run();
-else void import('../.ci/first-use.mjs').then(run);
+else void import('./build/first-use.mjs').then(run);

@@ -1,14 +1,17 @@
 // Bundles the program into dist/portolan.js, which is executable, and dist/parts/, from which it loads what it needs:
 // reading and compiling is most of what a start costs. The image needs no node_modules.
-import { copyFile, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { existsSync } from 'node:fs';
 import { execFileSync } from 'node:child_process';
 import { build } from 'esbuild';
-import { contentsOf } from './third-party.mjs';
+import { buildUi } from './build-ui.mjs';
+import { excludeModules } from './excluded-modules.mjs';
+import { bundledPackages, noticesOf, sbomOf } from './third-party.mjs';
 
 const root = new URL('../..', import.meta.url);
+const rootPath = fileURLToPath(root);
 const manifest = JSON.parse(await readFile(new URL('package.json', root), 'utf8'));
 const { version } = manifest;
 
@@ -23,92 +26,6 @@ function revision() {
     return '';
   }
 }
-
-/**
- * What packages load whether or not it is used, and the agent would read at every start and carry in memory all its life.
- * - dockerode: SSH transport and BuildKit sessions (ssh2, protobuf, a second way to gRPC). The agent refuses ssh://
- *   endpoints and builds no images.
- * - fastify: compilers for JSON schemas, its logger, ranges of versions for plug-ins of others, and requests without a
- *   socket for tests.
- * - pino: threads that write the log elsewhere.
- */
-const leftOut =
-  /[\\/](docker-modem[\\/]lib[\\/]ssh|dockerode[\\/]lib[\\/]session|fastify[\\/]lib[\\/]logger-pino|pino[\\/]lib[\\/]transport|(@fastify[\\/](ajv|fast-json-stringify)-compiler|light-my-request|semver)[\\/]index)\.js$/;
-/** find-my-way has patterns judged that are no user's. */
-const patternJudge = /[\\/]safe-regex2[\\/]index\.js$/;
-
-/** Single lines of packages that cost too much. */
-const changed = [
-  {
-    file: /[\\/]find-my-way[\\/]lib[\\/]node\.js$/,
-    lines: {
-      // A function is compiled for each piece of a path that is shorter: 15 ms at every start, for some ns a request.
-      'LONG_PREFIX_MIN_LENGTH = 16': 'LONG_PREFIX_MIN_LENGTH = 2',
-    },
-  },
-  {
-    file: /[\\/]find-my-way[\\/]lib[\\/]handler-storage\.js$/,
-    lines: {
-      // Two more for each route: one that is the same for all with the same parameters, and one for constraints, which
-      // no route here has.
-      '_createParamsObject: this._compileCreateParamsObject(params)':
-        '_createParamsObject: (HandlerStorage.made ??= {})[params] ??= this._compileCreateParamsObject(params)',
-      'if (!isMergedTree) {': 'if (!isMergedTree && constraintsNames.length > 0) {',
-    },
-  },
-  {
-    file: /[\\/]avvio[\\/]index\.js$/,
-    // Each route is a plug-in to it, and how long each took is for a report that nobody asks for.
-    lines: { 'this._trackPluginLoading(plugin)': '' },
-  },
-  {
-    file: /[\\/]yaml[\\/]dist[\\/]parse[\\/]parser\.js$/,
-    // The environment is asked before each token: a seventh of the time that a long file takes.
-    lines: { 'node_process.env.LOG_TOKENS': 'false' },
-  },
-  // Neither is used here, and each brings a dozen modules of Node: a tenth of what a start loads.
-  {
-    file: /[\\/]fastify[\\/]lib[\\/]server\.js$/,
-    lines: { "const http2 = require('node:http2')": 'const http2 = undefined' },
-  },
-  {
-    file: /[\\/]pino[\\/]lib[\\/]tools\.js$/,
-    lines: { "const { isMainThread } = require('worker_threads')": 'const isMainThread = true' },
-  },
-  {
-    file: /[\\/]pino[\\/]pino\.js$/,
-    // Only the threads that are left out want to know who calls, and to tell it V8 seeks every line's end in the program.
-    lines: { 'normalize(instance, caller(), ...args)': 'normalize(instance, undefined, ...args)' },
-  },
-  {
-    file: /[\\/]docker-modem[\\/]lib[\\/]modem\.js$/,
-    lines: {
-      // Every request to the engine is written out in full, also when nobody reads it.
-      "debug('Sending: %s', util.inspect(options,": "if (debug.enabled) debug('Sending: %s', util.inspect(options,",
-    },
-  },
-];
-
-const withoutUnused = {
-  name: 'without-unused',
-  setup({ onLoad }) {
-    for (const { file, lines } of changed) {
-      onLoad({ filter: file }, async ({ path }) => {
-        let contents = await readFile(path, 'utf8');
-        for (const [from, to] of Object.entries(lines)) {
-          if (!contents.includes(from)) throw new Error(`${path} has changed: see "changed" in build.mjs`);
-          contents = contents.replace(from, () => to);
-        }
-        return { contents, loader: 'js' };
-      });
-    }
-    onLoad({ filter: leftOut }, () => ({
-      contents: "module.exports = () => { throw new Error('left out of the bundle, see build.mjs'); };",
-      loader: 'js',
-    }));
-    onLoad({ filter: patternJudge }, () => ({ contents: 'module.exports = () => true;', loader: 'js' }));
-  },
-};
 
 /**
  * esbuild escapes other letters in strings but not in regular expressions, and a single one makes V8 keep the whole
@@ -164,7 +81,7 @@ const inParts = (part) => ({
         part === firstPart
           ? `require('./src/node/load-part.ts').loadPart(__dirname, '${await parts.get(name)}')`
           : `portolanLoadPart('${await parts.get(name)}')`;
-      return { contents: isLate ? asNeeded(load) : `module.exports = ${load};`, resolveDir: root.pathname };
+      return { contents: isLate ? asNeeded(load) : `module.exports = ${load};`, resolveDir: rootPath };
     });
   },
 });
@@ -178,7 +95,7 @@ function partName(path, file) {
 /** Builds the part that begins with the file; gives its name in `dist/parts/`. */
 async function buildPart(entry, name) {
   const { metafile } = await build({
-    absWorkingDir: root.pathname,
+    absWorkingDir: rootPath,
     entryPoints: { [name]: entry },
     outdir: 'dist/parts',
     entryNames: '[name]-[hash]',
@@ -191,12 +108,15 @@ async function buildPart(entry, name) {
     supported: { 'dynamic-import': false },
     minifySyntax: true,
     minifyWhitespace: true,
+    // Short lines keep the effect of `asciiOnly` on the source map local.
+    lineLimit: 500,
     sourcemap: 'linked',
+    sourcesContent: false,
     metafile: true,
     legalComments: 'none',
     external: ['cpu-features'],
     loader: { '.node': 'empty' },
-    plugins: [withoutUnused, inParts(name)],
+    plugins: [excludeModules, inParts(name)],
     define: {
       PORTOLAN_VERSION: JSON.stringify(version),
       PORTOLAN_REVISION: JSON.stringify(revision()),
@@ -241,38 +161,6 @@ for (const name of await readdir(new URL('dist/parts/', root))) {
   if (!made.has(`dist/parts/${name}`)) await rm(new URL(`dist/parts/${name}`, root), { recursive: true });
 }
 
-// The web interface, beside the program: a page that names its two files by what is in them, so that browsers may keep
-// them for good.
-const ui = new URL('dist/ui/', root);
-await rm(ui, { recursive: true, force: true });
-const page = await build({
-  absWorkingDir: root.pathname,
-  entryPoints: { app: 'src/ui/main.tsx', style: 'src/ui/style.css' },
-  outdir: 'dist/ui/assets',
-  entryNames: '[name]-[hash]',
-  bundle: true,
-  format: 'esm',
-  target: ['chrome109', 'firefox115', 'safari16'],
-  minify: true,
-  metafile: true,
-  legalComments: 'none',
-  logLevel: 'warning',
-});
-const built = Object.keys(page.metafile.outputs).map((path) => basename(path));
-const html = await readFile(new URL('src/ui/index.html', root), 'utf8');
-await writeFile(
-  new URL('index.html', ui),
-  html
-    .replace(
-      '{{script}}',
-      built.find((name) => name.endsWith('.js')),
-    )
-    .replace(
-      '{{style}}',
-      built.find((name) => name.endsWith('.css')),
-    ),
-);
-await copyFile(new URL('src/ui/icon.svg', root), new URL('assets/icon.svg', ui));
-
-const contents = contentsOf(root.pathname, manifest, [...metafiles, page.metafile]);
-await writeFile(new URL('dist/contents.cdx.json', root), `${JSON.stringify(contents, null, 2)}\n`);
+const packages = bundledPackages(rootPath, [...metafiles, await buildUi(root)]);
+await writeFile(new URL('dist/contents.cdx.json', root), `${JSON.stringify(sbomOf(manifest, packages), null, 2)}\n`);
+await writeFile(new URL('dist/THIRD-PARTY-NOTICES.txt', root), noticesOf(rootPath, packages));

@@ -1,7 +1,7 @@
 // Builds the program of an installed package that came without it. All of it happens in a folder of its own, and what is
 // finished moves into place at once: two first uses at a time, or one that is interrupted, leave nothing half made.
 import { spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -16,16 +16,11 @@ function build(folder) {
   if (status !== 0) process.exit(1);
 }
 
-/** Leaves compilers, linters and test tools out of what is installed: only packages that a source imports are of use. */
-function keepImported(folder) {
+/** Of the development tools, the build needs only the bundler. */
+function dropDevelopmentTools(folder) {
   const file = join(folder, 'package.json');
   const manifest = JSON.parse(readFileSync(file, 'utf8'));
-  const code = readdirSync(folder, { recursive: true, encoding: 'utf8' })
-    .filter((name) => /\.(ts|tsx|mjs)$/.test(name))
-    .map((name) => readFileSync(join(folder, name), 'utf8'))
-    .join('\n');
-  const isImported = ([name]) => code.includes(`'${name}'`) || code.includes(`'${name}/`);
-  manifest.devDependencies = Object.fromEntries(Object.entries(manifest.devDependencies).filter(isImported));
+  manifest.devDependencies = { esbuild: manifest.devDependencies.esbuild };
   writeFileSync(file, JSON.stringify(manifest));
 }
 
@@ -46,7 +41,7 @@ if (existsSync(join(root, 'package-lock.json'))) {
   const folder = makeFolder();
   process.on('exit', () => rmSync(folder, { recursive: true, force: true }));
   for (const name of sources) cpSync(join(root, name), join(folder, name), { recursive: true });
-  keepImported(folder);
+  dropDevelopmentTools(folder);
   build(folder);
   try {
     renameSync(join(folder, 'dist'), join(root, 'dist'));

@@ -37,8 +37,8 @@ if (major < 20 || (major === 20 && minor < 19)) {
 function bundleIsFresh() {
   const bundle = join(root, 'dist', 'portolan.js');
   if (!existsSync(bundle)) return false;
-  const inputs = [join(root, 'package.json'), join(root, 'deploy', 'build', 'build.mjs')].map((file) => statSync(file).mtimeMs);
-  return statSync(bundle).mtimeMs >= Math.max(newestMtimeMs(join(root, 'src')), ...inputs);
+  const folders = ['src', 'deploy/build'].map((folder) => newestMtimeMs(join(root, folder)));
+  return statSync(bundle).mtimeMs >= Math.max(statSync(join(root, 'package.json')).mtimeMs, ...folders);
 }
 
 function installPackages() {

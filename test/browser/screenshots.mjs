@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { bundle, launch } from '../bench/support/launch.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
-spawnSync(process.execPath, ['.ci/setup.mjs', '--build'], { cwd: root, stdio: 'inherit' });
+spawnSync(process.execPath, ['deploy/build/setup.mjs', '--build'], { cwd: root, stdio: 'inherit' });
 // Two folders deep, as the helpers expect it who look for dist/.
 const out = join(root, '.cache', 'screenshots');
 launch(join(await bundle({ screenshots: 'test/browser/screenshots.ts' }, out), 'screenshots.mjs'));

@@ -73,7 +73,7 @@ function installations() {
   });
   step('npm uninstall -g', 'npm uninstall -g portolan && ! command -v portolan');
   // What `npm start` does first. Below there may be no way to the registry.
-  step('packages and bundle of the checkout', 'node .ci/setup.mjs --build', { cwd: clone });
+  step('packages and bundle of the checkout', 'node deploy/build/setup.mjs --build', { cwd: clone });
 }
 
 /** Runs `command` beside `work`, once it answers. */

@@ -8,7 +8,7 @@ interface Package {
   readonly bin: Readonly<Record<string, string>>;
   readonly files: readonly string[];
   readonly scripts: Readonly<Record<string, string>>;
-  readonly dependencies?: Readonly<Record<string, string>>;
+  readonly dependencies: Readonly<Record<string, string>>;
 }
 const root = resolve(import.meta.dirname, '../..');
 const { bin, files, scripts, dependencies } = JSON.parse(
@@ -19,12 +19,12 @@ test('npm prepares a git address with the one script that mends what it does und
   // `build` makes npm install the clone itself first; more scripts of this kind would run on the way.
   const preparing = ['build', 'install', 'postinstall', 'preinstall', 'prepack', 'prepare'];
   expect(preparing.filter((name) => name in scripts)).toEqual(['build', 'prepare']);
-  expect(scripts['prepare']).toBe('node .ci/prepare.mjs');
+  expect(scripts['prepare']).toBe('node deploy/build/prepare.mjs');
 });
 
 test('the command is there without a build, and what it builds from is in the package', () => {
   expect(existsSync(resolve(root, bin['portolan']!))).toBe(true);
-  for (const name of ['deploy', 'dist', 'src', '.ci', 'tsconfig.json']) expect(files).toContain(name);
+  for (const name of ['deploy', 'dist', 'src', 'tsconfig.json']) expect(files).toContain(name);
 });
 
 test("the command starts without Node's loader of ES modules", () => {
@@ -35,6 +35,17 @@ test("the command starts without Node's loader of ES modules", () => {
   expect(said).not.toContain('modules/esm');
 });
 
-test('the bundle holds all packages, so an install brings none', () => {
-  expect(dependencies).toBeUndefined();
+test('every bundled package is in the SBOM and has a licence notice', () => {
+  const { components } = JSON.parse(readFileSync(resolve(root, 'dist/contents.cdx.json'), 'utf8')) as {
+    components: { name: string; version: string }[];
+  };
+  const notices = readFileSync(resolve(root, 'dist/THIRD-PARTY-NOTICES.txt'), 'utf8');
+  expect(components.map(({ name }) => name)).toEqual(expect.arrayContaining(Object.keys(dependencies)));
+  expect(components.filter(({ name, version }) => !notices.includes(`\n${name} ${version} (`))).toEqual([]);
+  expect(notices).toMatch(/Copyright.*Fastify/i);
+});
+
+test('packages whose internals the build or the agent relies on have exact versions', () => {
+  for (const name of ['@grpc/grpc-js', 'dockerode', 'fastify', 'pino'])
+    expect(dependencies[name]).toMatch(/^\d+\.\d+\.\d+$/);
 });

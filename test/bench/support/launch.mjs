@@ -15,14 +15,14 @@ function prepare(step) {
 
 /** Installs what the project needs, unless that was done. */
 function setUp() {
-  if (!existsSync(join(root, 'node_modules', 'esbuild'))) prepare('.ci/setup.mjs');
+  if (!existsSync(join(root, 'node_modules', 'esbuild'))) prepare('deploy/build/setup.mjs');
 }
 
 /** Builds the agent, or takes the one of PORTOLAN_BUNDLE. @returns the path of a copy of this name */
 export function copyOfAgent(name) {
   setUp();
   const given = process.env.PORTOLAN_BUNDLE;
-  if (given === undefined) prepare('.ci/build.mjs');
+  if (given === undefined) prepare('deploy/build/build.mjs');
   mkdirSync(cache, { recursive: true });
   const copy = join(cache, name);
   const program = given ?? join(root, 'dist', 'portolan.js');

@@ -1,0 +1,41 @@
+// `npm run dev`: runs `agent -dev`, and rebuilds and restarts it when a source file changes. Further arguments go to the
+// agent, except `--inspect…`, which goes to Node.js.
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { watch } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+
+const root = fileURLToPath(new URL('../..', import.meta.url));
+/** Editors write several events for one save; changes within this time cause one rebuild, in ms. */
+const debounceMs = 100;
+
+const args = process.argv.slice(2);
+const nodeArgs = args.filter((arg) => arg.startsWith('--inspect'));
+const agentArgs = args.filter((arg) => !nodeArgs.includes(arg));
+let agent;
+
+async function stopAgent() {
+  if (agent?.kill('SIGTERM')) await once(agent, 'exit');
+}
+
+async function restart() {
+  const { status } = spawnSync(process.execPath, ['deploy/build/setup.mjs', '--build'], {
+    cwd: root,
+    stdio: 'inherit',
+  });
+  // The previous agent keeps running until the sources build again.
+  if (status !== 0) return;
+  await stopAgent();
+  const command = [...nodeArgs, 'dist/portolan.js', 'agent', '-dev', ...agentArgs];
+  agent = spawn(process.execPath, command, { cwd: root, stdio: 'inherit' });
+}
+
+let latest = restart();
+let debounce;
+watch(`${root}/src`, { recursive: true }, () => {
+  clearTimeout(debounce);
+  debounce = setTimeout(() => (latest = latest.then(restart)), debounceMs);
+});
+for (const signal of ['SIGINT', 'SIGTERM']) {
+  process.once(signal, () => void latest.then(stopAgent).then(() => process.exit()));
+}
