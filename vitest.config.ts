@@ -15,5 +15,6 @@ export default defineConfig({
     // Suites on real engines take their time; unit tests never come near this (ms).
     testTimeout: 60_000,
     hookTimeout: 120_000,
+    coverage: { include: ['src/**/*.{ts,tsx}'], reporter: ['text-summary', 'html'] },
   },
 });

@@ -1,8 +1,10 @@
 /**
- * How much a test does, and from which seed. By hand it is little and quick; in CI (CI=true) it is what the project
- * promises; PORTOLAN_SEEDS, PORTOLAN_FUZZ and their like ask for more. PORTOLAN_SEED repeats the run of one seed.
+ * Sizes and seeds of randomized tests. The default sizes are small; `npm run test:soak` selects the full ones.
+ * PORTOLAN_SEEDS, PORTOLAN_FUZZ and similar variables set a size directly, and PORTOLAN_SEED repeats one seed.
  */
 const { env } = process;
+
+export const isSoak = env['PORTOLAN_SOAK'] === 'true';
 
 /** A whole number from the environment. @throws Error when it is none */
 export function countFrom(name: string, standard: number): number {
@@ -20,8 +22,8 @@ export const seedOr = (standard: number): number => countFrom('PORTOLAN_SEED', s
 export const isOneSeed = (env['PORTOLAN_SEED'] ?? '') !== '';
 
 /** The seeds of a test that is repeated with many. */
-export function seedsOf({ byHand, inCi }: { readonly byHand: number; readonly inCi: number }): readonly number[] {
+export function seedsOf({ quick, soak }: { readonly quick: number; readonly soak: number }): readonly number[] {
   if (isOneSeed) return [seedOr(0)];
-  const count = countFrom('PORTOLAN_SEEDS', env['CI'] === 'true' ? inCi : byHand);
+  const count = countFrom('PORTOLAN_SEEDS', isSoak ? soak : quick);
   return Array.from({ length: count }, (_, at) => at + 1);
 }

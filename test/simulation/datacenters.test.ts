@@ -136,5 +136,5 @@ async function run(seed: number): Promise<void> {
 }
 
 test('both are equal in the end', { timeout: 600_000 }, async () => {
-  for (const seed of seedsOf({ byHand: 20, inCi: 1000 })) await run(seed);
+  for (const seed of seedsOf({ quick: 20, soak: 1000 })) await run(seed);
 });

@@ -8,7 +8,7 @@ import { VirtualClock } from '../../src/sim/virtual-clock.ts';
 import { seedsOf } from '../helpers/settings.ts';
 import { FakeBackend, noMetrics, optionsOf, silentLogger } from '../unit/registrator/support.ts';
 
-const seeds = seedsOf({ byHand: 100, inCi: 350 });
+const seeds = seedsOf({ quick: 100, soak: 350 });
 const steps = 40;
 /** The slow timer's first tick is long after the end of the day. */
 const neverMs = 1e9;

@@ -324,7 +324,7 @@ describe('a snapshot', () => {
   });
 });
 
-const seeds = seedsOf({ byHand: 20, inCi: 100 });
+const seeds = seedsOf({ quick: 20, soak: 100 });
 
 test(
   `whatever dies meanwhile, what was acknowledged is there and all servers say the same (${seeds.length} seeds)`,

@@ -6,8 +6,8 @@ import { seedsOf } from '../../helpers/settings.ts';
 import type { Pool, PoolMember } from '../../unit/gossip/memberlist/support.ts';
 
 /** Enough for what is rare to show, and at most a minute for a test. */
-export const seedsInCi = 1_000;
-export const seeds: readonly number[] = seedsOf({ byHand: 40, inCi: seedsInCi });
+export const soakSeeds = 1_000;
+export const seeds: readonly number[] = seedsOf({ quick: 40, soak: soakSeeds });
 /** Longest run of one test, ms. */
 export const limitMs = Math.max(120_000, seeds.length * 5_000);
 /** Between two looks at a pool, ms of virtual time. */

@@ -1,0 +1,73 @@
+// The steps of `npm test`, `npm run test:system` and `npm run test:soak`.
+
+const sourceFolders = ['src', 'test', 'deploy', '.ci'];
+const checks = [
+  { name: 'types', command: ['tsc', '-p', 'tsconfig.json'] },
+  { name: 'types of the web UI', command: ['tsc', '-p', 'src/ui'] },
+  { name: 'lint', command: ['oxlint', '--type-aware', '--deny-warnings', ...sourceFolders] },
+  { name: 'format', command: ['oxfmt', '--check', ...sourceFolders] },
+  { name: 'unused code', command: ['knip'] },
+];
+const manual = { name: 'manual', command: [process.execPath, 'test/manual/run.mjs'] };
+
+/** Each step runs its files one at a time, because files that start real programs use fixed ports. */
+function suite(path, env) {
+  return { name: path, command: ['vitest', 'run', `test/${path}`, '--no-file-parallelism'], env };
+}
+
+/** Splits a suite by files, so that the run does not end with one long step. */
+function shards(path, count) {
+  const { command } = suite(path);
+  return Array.from({ length: count }, (_, index) => {
+    const shard = `${index + 1}/${count}`;
+    return { name: `${path} ${shard}`, command: [...command, `--shard=${shard}`] };
+  });
+}
+
+/** Takes one step from each list in rotation, so that suites of different kinds run side by side. */
+function interleave(...lists) {
+  const length = Math.max(...lists.map((list) => list.length));
+  return Array.from({ length }, (_, index) => lists.flatMap((list) => list[index] ?? [])).flat();
+}
+
+const soak = { PORTOLAN_SOAK: 'true' };
+const soakFuzz = { ...soak, PORTOLAN_FUZZ: process.env.PORTOLAN_FUZZ ?? '1000000' };
+
+/** Most steps wait for other programs much of the time, so more steps than cores run at once. Long steps come first. */
+const tiers = {
+  fast: {
+    concurrency: 4,
+    steps: [
+      ...interleave(shards('golden/', 3), shards('e2e/', 2), shards('unit/', 2)),
+      suite('simulation/'),
+      ...checks,
+    ],
+  },
+  system: {
+    // With more than three on two cores, real programs miss each other's deadlines.
+    concurrency: 3,
+    steps: [
+      ...interleave(shards('chaos/', 3), shards('engine/', 3), shards('interop/', 3)),
+      manual,
+      // Its statistical assertions need the full number of seeds.
+      suite('simulation/memberlist-faults', soak),
+      suite('browser/'),
+    ],
+  },
+  soak: {
+    concurrency: 2,
+    steps: [suite('e2e/write-fuzz', soakFuzz), suite('chaos/fuzz', soakFuzz), suite('simulation/', soak)],
+  },
+};
+
+/** @param args the name of a tier, or `check`, `manual` and paths below `test/`. */
+export function stepsFor(args) {
+  const [first = 'fast'] = args;
+  if (args.length <= 1 && Object.hasOwn(tiers, first)) return tiers[first];
+  const steps = args.flatMap((arg) => {
+    const path = arg.replace(/^test\//, '');
+    if (path === 'check') return checks;
+    return path === 'manual' ? manual : suite(path);
+  });
+  return { concurrency: 1, steps };
+}
