@@ -1,4 +1,4 @@
-// Regression tests for security fixes that Consul made after 1.8.7. README.md in this folder lists all of them.
+// Regression tests for security fixes that Consul made after 1.8.7. consul-advisories.md lists all of them.
 // oxlint-disable-next-line import/no-unassigned-import -- @peculiar/x509 requires this polyfill
 import 'reflect-metadata';
 import { execFile } from 'node:child_process';
@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { promisify } from 'node:util';
 import { Pkcs10CertificateRequestGenerator, SubjectAlternativeNameExtension } from '@peculiar/x509';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { encodeShape, shapes } from '../../src/codec/index.ts';
 import { bundle } from '../helpers/bundle.ts';
 import { TestAgent } from '../helpers/test-agent.ts';
@@ -194,4 +194,26 @@ test('only the exact recovery token is accepted', async () => {
   const secrets = [recoverySecret, recoverySecret.slice(0, -1), `${recoverySecret}0`, recoverySecret.toUpperCase()];
   const responses = await Promise.all(secrets.map((secret) => agent.get('/v1/agent/self', secret)));
   expect(responses.map(({ status }) => status)).toEqual([200, 403, 403, 403]);
+});
+
+test('an RPC header that declares a huge length closes its connection', async () => {
+  const socket = connect(agent.ports.server, '127.0.0.1').resume();
+  // A reset also closes the connection.
+  socket.on('error', () => undefined);
+  const closed = new Promise((resolve) => socket.once('close', resolve));
+  const stringOf2GiB = Buffer.from('db7fffffff', 'hex');
+  socket.write(Buffer.concat([Buffer.of(0, 0x81), encodeShape(shapes.any, 'ServiceMethod'), stringOf2GiB]));
+  await closed;
+  expect(await rpc('Status.Leader', {})).toContain(`:${agent.ports.server}`);
+});
+
+test('remote script checks without ACLs cause a warning', async () => {
+  const unprotected = await TestAgent.start({ mode: 'dev', config: { enable_script_checks: true } });
+  onTestFinished(() => unprotected.close());
+  expect(unprotected.log).toContain('using enable-script-checks without ACLs');
+});
+
+test('an oversized event is refused', async () => {
+  const response = await agent.put('/v1/event/fire/deploy', Buffer.alloc(2 * 1024 * 1024), managementSecret);
+  expect(response.status).toBe(413);
 });
