@@ -20,6 +20,7 @@ import { compatibleVersion, portolanRevision, portolanVersion, Validity } from '
 import { unmeasuredCoordinate } from '../model/index.ts';
 import { openAppendFile } from '../node/append-file.ts';
 import { readConfig, readingConfig } from '../node/config-sources.ts';
+import { containedClock } from '../node/contained-clock.ts';
 import { openDataDirectory } from '../node/data-directory.ts';
 import { lockDataDirectory } from '../node/data-directory-lock.ts';
 import { nodeDisk } from '../node/disk.ts';
@@ -40,7 +41,7 @@ import { openTelemetry } from '../node/telemetry.ts';
 import { createTlsClient, createTlsServer } from '../node/tls-streams.ts';
 import { UdpNetwork } from '../node/udp-network.ts';
 import { uiDirectory } from '../node/ui-directory.ts';
-import type { DockerEngine, Logger, Metrics } from '../ports/index.ts';
+import type { Clock, DockerEngine, Logger, Metrics } from '../ports/index.ts';
 import {
   createRegistrator,
   type RegistrationBackend,
@@ -161,7 +162,9 @@ class RunningAgent {
   readonly #onStarted: OnStarted | undefined;
   readonly #warnings: readonly string[];
   readonly #settings: Settings;
-  readonly #clock = new SystemClock();
+  readonly #systemClock = new SystemClock();
+  /** Logs the exceptions of its timers. The server side, which runs Raft, uses the system clock directly. */
+  readonly #clock: Clock;
   readonly #random = new SystemRandom();
   readonly #log: LogSystem;
   readonly #logger: Logger;
@@ -182,7 +185,7 @@ class RunningAgent {
       level: logLevelOf(log.level),
       json: log.json,
       stdout: { write: (text) => io.stdout.write(text), isTTY: io.isTTY },
-      clock: this.#clock,
+      clock: this.#systemClock,
       ...(log.file === ''
         ? {}
         : {
@@ -195,6 +198,7 @@ class RunningAgent {
           }),
     });
     this.#logger = this.#log.logger;
+    this.#clock = containedClock(this.#systemClock, this.#logger);
     this.#lifecycle = new Lifecycle({
       settings: this.#settings,
       logger: this.#logger,
@@ -234,7 +238,7 @@ class RunningAgent {
     const clock = this.#clock;
     const random = this.#random;
     const logger = this.#logger;
-    const telemetry = openTelemetry(config.telemetry, clock);
+    const telemetry = openTelemetry(config.telemetry, clock, logger);
     const { metrics } = telemetry.system;
 
     const files = config.dataDir === null ? undefined : await openDataDirectory(config.dataDir);
@@ -319,7 +323,7 @@ class RunningAgent {
           version: compatibleVersion,
           replicationToken: () => tokens.replication,
           membership: () => made.membership,
-          clock,
+          clock: this.#systemClock,
           random,
           logger,
           metrics,

@@ -1,7 +1,7 @@
 /** Where figures go: kept for whoever asks, and sent where the configuration says. */
 import { hostname } from 'node:os';
 import type { Config } from '../config/index.ts';
-import type { Clock } from '../ports/index.ts';
+import type { Clock, Logger } from '../ports/index.ts';
 import { startRuntimeMetrics } from './metrics-runtime.ts';
 import { createMetrics } from './metrics-sink.ts';
 import { createStatsdOutlet, openStatsdSocket, openStatsiteSocket } from './metrics-statsd.ts';
@@ -17,13 +17,14 @@ interface StatsdConnection {
 }
 
 /** Begins to measure this process. */
-export function openTelemetry(config: Config['telemetry'], clock: Clock): Telemetry {
+export function openTelemetry(config: Config['telemetry'], clock: Clock, logger: Logger): Telemetry {
   const { metricsPrefix, disableHostname, allowedPrefixes, blockedPrefixes, filterDefault, prometheusRetentionMs } =
     config;
   const runtime = startRuntimeMetrics();
   const statsd = openStatsd(config, clock);
   const system = createMetrics({
     clock,
+    logger,
     prefix: metricsPrefix,
     // As the peer: host names only where metrics of several hosts come together.
     hostName: disableHostname || (statsd.length === 0 && prometheusRetentionMs <= 0) ? null : hostname(),
