@@ -191,7 +191,13 @@ export async function openServerSide(options: ServerSideOptions): Promise<Cluste
     disableCoordinates: config.disableCoordinates,
   });
 
-  const rpcServer = createRpcServer({ shapes: serverMethods, handler: server.rpc.handler, logger, clock });
+  const rpcServer = createRpcServer({
+    shapes: serverMethods,
+    handler: server.rpc.handler,
+    logger,
+    clock,
+    payloadBytesMax: Math.max(config.limits.kvMaxValueBytes, config.limits.txnMaxBytes),
+  });
   const insecureServer = createRpcServer({
     shapes: insecureMethods,
     handler: server.rpc.insecureHandler,

@@ -3,7 +3,7 @@
  * next, as clients expect. Streams do not wait for each other.
  */
 import { decodeShape, MsgpackStream, type Shape } from '../codec/index.ts';
-import { PeerBudget } from '../lib/index.ts';
+import { PeerBudget, type Reservation, SharedBudget } from '../lib/index.ts';
 import { type Clock, type Endpoint, type Logger, nextTurn, type Stream } from '../ports/index.ts';
 import {
   encodeErrorReply,
@@ -17,7 +17,13 @@ import {
 import { callEnd } from './rpc-error.ts';
 
 /** Far above what a client of ours or theirs sends: a transaction or a KV value has at most 512 KiB. */
-const requestBytesMax = 64 * 1024 * 1024;
+const requestBytesDefault = 8 * 1024 * 1024;
+/** List elements and map entries in one request. A registration with the most checks allowed has about 25,000. */
+const requestElementsMax = 131_072;
+/** The unfinished requests of all clients may together be as large as this many requests of the largest size. */
+const unfinishedLargestRequests = 4;
+/** The longest wait for a client to read the part of a response that was written, in ms. */
+const writeDeadlineMs = 60_000;
 /** Requests that a client may write ahead of their answers, bytes, before it is made to wait. */
 const aheadBytesMax = 1024 * 1024;
 /**
@@ -50,10 +56,15 @@ export function createRpcServer(options: {
   readonly handler: RpcHandler;
   readonly logger: Logger;
   readonly clock: Clock;
+  /** The configured size limit of a KV value or transaction, in bytes. A high value raises the limit of a request. */
+  readonly payloadBytesMax?: number;
 }): RpcServer {
   const services = new Set(Object.keys(options.shapes).map((method) => method.slice(0, method.lastIndexOf('.'))));
   const budget = new PeerBudget(heldBytesMax);
-  return { serve: (stream) => void new Conversation(stream, { ...options, services, budget }) };
+  const requestBytesMax = Math.max(requestBytesDefault, 2 * (options.payloadBytesMax ?? 0));
+  const unfinished = new SharedBudget(() => unfinishedLargestRequests * requestBytesMax);
+  const shared = { ...options, services, budget, requestBytesMax, unfinished };
+  return { serve: (stream) => void new Conversation(stream, shared) };
 }
 
 interface ConversationOptions {
@@ -63,6 +74,8 @@ interface ConversationOptions {
   readonly logger: Logger;
   readonly clock: Clock;
   readonly budget: PeerBudget;
+  readonly requestBytesMax: number;
+  readonly unfinished: SharedBudget;
 }
 
 interface Head {
@@ -73,7 +86,8 @@ interface Head {
 class Conversation {
   readonly #stream: Stream;
   readonly #options: ConversationOptions;
-  readonly #input = new MsgpackStream(requestBytesMax);
+  readonly #input: MsgpackStream;
+  readonly #unfinished: Reservation;
   readonly #abort = new AbortController();
   #head: Head | undefined;
   #busy = false;
@@ -91,6 +105,10 @@ class Conversation {
   constructor(stream: Stream, options: ConversationOptions) {
     this.#stream = stream;
     this.#options = options;
+    this.#input = new MsgpackStream(options.requestBytesMax, requestElementsMax);
+    this.#unfinished = options.unfinished.reserve(stream.remote.address, () =>
+      this.#abandon('unfinished requests exceed their memory budget', { bytes_max: options.unfinished.bytesMax }),
+    );
     stream.subscribe({
       onData: (bytes) => {
         if (this.#over) return;
@@ -124,7 +142,9 @@ class Conversation {
     } catch (error) {
       // Who does not speak the protocol gets no answer in it.
       this.#options.logger.debug('closing an RPC stream', { from: this.#stream.remote.address, err: errorText(error) });
-      this.#finish();
+      if (this.#head === undefined) this.#finish();
+      else
+        this.#refuse(this.#head, `rpc: error reading the request of ${this.#head.ServiceMethod}: ${errorText(error)}`);
       return;
     }
     if (body === undefined) return;
@@ -200,16 +220,21 @@ class Conversation {
   /** Tells the budget what this stream keeps in memory; who keeps too much is cut off. */
   #hold(): void {
     if (this.#over) return;
-    const { budget, logger } = this.#options;
+    const { budget } = this.#options;
     const { remote, queuedBytes } = this.#stream;
     const now = this.#input.bufferedBytes + this.#requestBytes + queuedBytes;
     const grown = now - this.#held;
     this.#held = now;
-    if (budget.change(remote.address, grown)) return;
-    logger.warn('closing an RPC stream: its client asks for more than it takes, or begins more than it ends', {
-      from: remote.address,
-      bytes_max: budget.bytesMax,
-    });
+    if (budget.change(remote.address, grown)) this.#unfinished.resize(this.#input.bufferedBytes);
+    else
+      this.#abandon('its client asks for more than it takes, or begins more than it ends', {
+        bytes_max: budget.bytesMax,
+      });
+  }
+
+  #abandon(reason: string, limit: Readonly<Record<string, number>>): void {
+    this.#options.logger.warn(`closing an RPC stream: ${reason}`, { from: this.#stream.remote.address, ...limit });
+    this.#over = true;
     this.#release();
     this.#stream.destroy();
   }
@@ -217,11 +242,17 @@ class Conversation {
   #release(): void {
     this.#options.budget.change(this.#stream.remote.address, -this.#held);
     this.#held = 0;
+    this.#unfinished.resize(0);
   }
 
   #drain(): Promise<void> {
+    if (this.#over) return Promise.resolve();
     return new Promise((resolve) => {
+      const deadline = this.#options.clock.after(writeDeadlineMs, () =>
+        this.#abandon('its client does not read the response', { deadline_ms: writeDeadlineMs }),
+      );
       this.#drained = () => {
+        deadline.cancel();
         this.#drained = undefined;
         resolve();
       };

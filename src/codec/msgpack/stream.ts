@@ -12,6 +12,7 @@ const partBytes = 1024 * 1024;
 
 export class MsgpackStream {
   readonly #valueBytesMax: number;
+  readonly #elementsMax: number;
   /** What is scanned of a long value, but for what is in the buffer. */
   #parts: Uint8Array[] = [];
   #partsLength = 0;
@@ -26,9 +27,15 @@ export class MsgpackStream {
   #at = 0;
   /** Values that it still lacks. */
   #pending = 1;
+  /** The list elements and map entries that it has announced so far. */
+  #elements = 0;
 
-  /** @param valueBytesMax a longer value is an error, so that a peer cannot make us collect without end. */
-  constructor(valueBytesMax: number) {
+  /**
+   * @param valueBytesMax a longer value is an error, so that a peer cannot make us collect without end.
+   * @param elementsMax a value with more list elements and map entries is an error.
+   */
+  constructor(valueBytesMax: number, elementsMax = Infinity) {
+    this.#elementsMax = elementsMax;
     this.#valueBytesMax = valueBytesMax;
   }
 
@@ -86,7 +93,13 @@ export class MsgpackStream {
       this.#at += head.size;
       this.#pending--;
       if (head.kind === 'bytes') this.#at += count;
-      else this.#pending += count * head.perItem;
+      else {
+        this.#pending += count * head.perItem;
+        this.#elements += count;
+        if (this.#elements > this.#elementsMax) {
+          throw new MsgpackError(`a value of more than ${this.#elementsMax} elements`);
+        }
+      }
     }
     if (this.#at > this.#end) return this.#wait(bytesMax);
     checkLength(this.#partsLength + this.#at - this.#start, bytesMax);
@@ -98,6 +111,7 @@ export class MsgpackStream {
     const value = this.#buffer.subarray(this.#start, this.#at);
     this.#start = this.#at;
     this.#pending = 1;
+    this.#elements = 0;
     return value;
   }
 

@@ -47,16 +47,46 @@ function cross(...streams: readonly MemoryStream[]): void {
 /** A server of Test.Ask, and streams to it. */
 function asked(handler: () => Promise<unknown> = () => Promise.resolve({ Data: null })) {
   const { logger, lines } = recordingLogger();
-  const server = createRpcServer({ shapes, handler, logger, clock: new VirtualClock() });
+  const clock = new VirtualClock();
+  const server = createRpcServer({ shapes, handler, logger, clock, payloadBytesMax: 32 * MiB });
   const from = (address: string): { readonly near: MemoryStream; readonly heard: Recorder } => {
     const { near, far } = connectionFrom(address);
     server.serve(far);
     return { near, heard: record(near) };
   };
-  return { from, lines };
+  return { from, lines, clock };
 }
 
 describe('a server', () => {
+  test('limits the unfinished requests of all clients together', () => {
+    const { from, lines } = asked();
+    const piece = Buffer.alloc(60 * MiB);
+    const clients = Array.from({ length: 5 }, (_, at) => from(`10.6.6.${at}`));
+    for (const { near } of clients) {
+      near.write(requestHead);
+      near.write(begun(63 * MiB));
+      near.write(piece);
+      cross(near);
+    }
+    expect(clients.map(({ near }) => near.peer.closed)).toEqual([true, false, false, false, false]);
+    expect(lines).toEqual([expect.stringContaining('unfinished requests exceed their memory budget')]);
+  });
+
+  test('closes a stream whose client does not read its response for 60 s', async () => {
+    const { from, clock } = asked(() => Promise.resolve({ Data: new Uint8Array(10 * MiB) }));
+    const { near } = from('10.6.6.6');
+    near.pause();
+    near.write(requestHead);
+    near.write(Buffer.from('80', 'hex'));
+    near.step();
+    near.step();
+    await new Promise(setImmediate);
+    await clock.advance(59_000);
+    expect(near.peer.closed).toBe(false);
+    await clock.advance(1000);
+    expect(near.peer.closed).toBe(true);
+  });
+
   test('does not keep the beginnings of requests without end, and serves others meanwhile', () => {
     const { from, lines } = asked();
     const piece = Buffer.alloc(60 * MiB);

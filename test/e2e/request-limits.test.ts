@@ -1,0 +1,178 @@
+import { once } from 'node:events';
+import { connect, type Socket } from 'node:net';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { encodeMsgpack, type MsgpackValue } from '../../src/codec/index.ts';
+import { selectors } from '../../src/rpc/index.ts';
+import { TestAgent } from '../helpers/test-agent.ts';
+import { waitUntil } from '../helpers/wait.ts';
+
+const kib = 1024;
+const mib = 1024 * kib;
+const nodeArgs = ['--max-old-space-size=256'];
+
+let agent: TestAgent;
+let raised: TestAgent;
+const sockets: Socket[] = [];
+
+beforeAll(async () => {
+  agent = await TestAgent.start({ nodeArgs });
+  raised = await TestAgent.start({ nodeArgs, config: { limits: { kv_max_value_size: 40 * mib } } });
+});
+afterEach(() => {
+  for (const socket of sockets.splice(0)) socket.destroy();
+});
+afterAll(() => Promise.all([agent?.close(), raised?.close()]));
+
+async function open(port: number): Promise<Socket> {
+  const socket = connect(port, '127.0.0.1').on('error', () => undefined);
+  sockets.push(socket);
+  await once(socket, 'connect');
+  return socket;
+}
+
+/** Sends bytes on a new connection. Returns a function that gives what has been received so far. */
+async function send(port: number, ...parts: readonly (string | Uint8Array)[]): Promise<() => string> {
+  const socket = await open(port);
+  let received = '';
+  socket.on('data', (chunk: Buffer) => (received += chunk.toString('latin1')));
+  for (const part of parts) socket.write(part);
+  return () => received;
+}
+
+async function expectReceived(received: () => string, text: string): Promise<void> {
+  await waitUntil(
+    () => `"${text}" in "${received().slice(0, 500)}"`,
+    () => received().includes(text),
+  );
+}
+
+function putChunked(target: TestAgent, path: string, body: string): Promise<() => string> {
+  const head = `PUT ${path} HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n`;
+  return send(target.ports.http, head, `${body.length.toString(16)}\r\n${body}\r\n0\r\n\r\n`);
+}
+
+function call(target: TestAgent, method: string, request: Record<string, MsgpackValue>): Promise<() => string> {
+  const head = encodeMsgpack({ ServiceMethod: method, Seq: 1 });
+  return send(
+    target.ports.server,
+    Uint8Array.of(selectors.rpc),
+    head,
+    encodeMsgpack({ Datacenter: 'dc1', ...request }),
+  );
+}
+
+describe('the size of a body', () => {
+  test.each([
+    ['/v1/kv/key', 512 * kib],
+    ['/v1/txn', 512 * kib],
+    ['/v1/catalog/register', mib],
+    ['/v1/agent/service/register', mib],
+    ['/v1/agent/check/update/id', 4 * mib],
+    ['/v1/coordinate/update', 128 * kib],
+  ])('to %s is limited to %d bytes, with a length and chunked', async (path, limit) => {
+    const body = ' '.repeat(limit + 1);
+    const announced = await agent.put(path, body);
+    expect([announced.status, announced.text]).toEqual([413, expect.stringContaining(`max size: ${limit} bytes`)]);
+    await expectReceived(await putChunked(agent, path, body), `too large, max size: ${limit} bytes`);
+  });
+
+  test('may equal the limit, and a chunked value is stored unchanged', async () => {
+    const value = '0123456789abcdef'.repeat(32 * kib);
+    await expectReceived(await putChunked(agent, '/v1/kv/full', value), 'true');
+    expect((await agent.get('/v1/kv/full?raw')).text).toBe(value);
+  });
+
+  test('follows a raised kv_max_value_size over HTTP and RPC', async () => {
+    expect((await raised.put('/v1/kv/large', Buffer.alloc(34 * mib))).json).toBe(true);
+    const request = { Op: 'set', DirEnt: { Key: 'rpc', Value: Buffer.alloc(9 * mib) } };
+    await call(raised, 'KVS.Apply', request);
+    await waitUntil('the key', async () => (await raised.get('/v1/kv/rpc?keys')).status === 200);
+    await expectReceived(await call(agent, 'KVS.Apply', request), `more than ${8 * mib} bytes`);
+  });
+});
+
+describe('the number of elements', () => {
+  const registration = { Node: 'node', Address: '127.0.0.1', Checks: Array.from({ length: 200_000 }, () => ({})) };
+
+  test('is limited over HTTP', async () => {
+    const response = await agent.put('/v1/catalog/register', registration);
+    expect([response.status, response.text]).toEqual([413, 'Request body has too many JSON elements, max: 32768']);
+  });
+
+  test('is limited over RPC', async () => {
+    await expectReceived(await call(agent, 'Catalog.Register', registration), 'more than 131072 elements');
+  });
+
+  test('does not include punctuation in strings or KV values', async () => {
+    const commas = '\\",'.repeat(40_000);
+    expect((await agent.put('/v1/kv/commas', ','.repeat(40_000))).json).toBe(true);
+    const entry = { Kind: 'proxy-defaults', Name: 'global', Config: { text: commas } };
+    expect((await agent.put('/v1/config', entry)).json).toBe(true);
+  });
+});
+
+describe('a stored field', () => {
+  const name = 'n'.repeat(5000);
+  const node = { Node: 'node', Address: '127.0.0.1' };
+  const tags = ['t'.repeat(129 * kib)];
+
+  test.each([
+    ['Session.Name', '/v1/session/create', { Name: name }],
+    ['Node', '/v1/catalog/register', { ...node, Node: name }],
+    ['a key of NodeMeta', '/v1/catalog/register', { ...node, NodeMeta: { [name]: 'a' } }],
+    ['NodeMeta', '/v1/catalog/register', { ...node, NodeMeta: { Op: 'delete', Value: name } }],
+    ['Service.Tags', '/v1/catalog/register', { ...node, Service: { Service: 'web', Tags: tags } }],
+    ['Checks', '/v1/catalog/register', { ...node, Checks: Array.from({ length: 513 }, () => ({ Name: 'a' })) }],
+    ['Ops.Node.Node.Node', '/v1/txn', [{ Node: { Verb: 'set', Node: { ...node, Node: name } } }]],
+    ['DirEnt.Key', `/v1/kv/${'k'.repeat(65 * kib)}`, 'value'],
+    ['Entry.Name', '/v1/config', { Kind: 'service-defaults', Name: name }],
+    ['tags', '/v1/agent/service/register', { Name: 'web', Tags: tags }],
+    [
+      'connect.sidecarService.name',
+      '/v1/agent/service/register',
+      { Name: 'web', Connect: { SidecarService: { Name: name } } },
+    ],
+    ['name', '/v1/agent/check/register', { Name: name, TTL: '1h' }],
+    ['notes', `/v1/agent/maintenance?enable=true&reason=${'r'.repeat(65 * kib)}`, ''],
+  ])('is refused when it is too large: %s', async (field, path, body) => {
+    const response = await agent.put(path, body);
+    expect([response.status, response.text]).toEqual([400, expect.stringContaining(`limit exceeded: ${field} has`)]);
+  });
+
+  test('has the same limit over RPC', async () => {
+    const request = { Op: 'create', Session: { Node: 'node', Name: name } };
+    await expectReceived(await call(agent, 'Session.Apply', request), 'Session.Name has 5000 bytes, max: 4096');
+  });
+
+  test('at the limit of a definition reaches the catalog with the names derived from it', async () => {
+    const id = 'i'.repeat(2048);
+    const service = { Name: id, Port: 1, Tags: ['t'.repeat(128 * kib)], Check: { TTL: '1h' } };
+    expect((await agent.put('/v1/agent/service/register', service)).status).toBe(200);
+    await waitUntil('the check', async () =>
+      (await agent.get(`/v1/health/checks/${id}`)).text.includes(`service:${id}`),
+    );
+  });
+});
+
+test('unfinished bodies are evicted beyond their budget and do not lock out a complete request', async () => {
+  const head = `PUT /v1/catalog/register HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${mib}\r\n\r\n`;
+  const almostAll = Buffer.alloc(mib - 1, ' ');
+  const stalled: (() => string)[] = [];
+  for (let count = 0; count < 48; count++) stalled.push(await send(agent.ports.http, head, almostAll));
+  const evicted = (): number => stalled.filter((received) => received().includes('Too many unfinished')).length;
+  await waitUntil('16 evictions', () => evicted() >= 16);
+  expect((await agent.put('/v1/kv/after', Buffer.alloc(512 * kib))).json).toBe(true);
+});
+
+test('clients that do not read large responses are disconnected', async () => {
+  for (let key = 0; key < 20; key++) await agent.put(`/v1/kv/big/${key}`, Buffer.alloc(400 * kib));
+  for (let client = 0; client < 14; client++) {
+    // Each response is different, so that the responses share no memory.
+    await agent.put(`/v1/kv/big/marker`, String(client));
+    const socket = await open(agent.ports.http);
+    socket.write('GET /v1/kv/big/?recurse HTTP/1.1\r\nHost: localhost\r\n\r\n');
+    await once(socket, 'readable');
+  }
+  await waitUntil('the warning', () => agent.log.includes('client that does not read its response'));
+  expect((await agent.get('/v1/kv/big/?recurse')).json).toHaveLength(21);
+});

@@ -1,0 +1,68 @@
+/**
+ * Sends well-formed inputs with extreme values to every write route of the built server, and as container labels.
+ * `PORTOLAN_FUZZ` sets the number of inputs and `PORTOLAN_SEED` the seed. Round N of a run uses the seed plus N, so a
+ * failed round can be repeated alone. The workers run concurrently, so their order differs between runs.
+ */
+import { expect, test } from 'vitest';
+import { routePermissions } from '../../src/http/route-permissions.ts';
+import { SeededRandom } from '../../src/sim/seeded-random.ts';
+import { Client } from './write-fuzz/client.ts';
+import { createCredentials } from './write-fuzz/credentials.ts';
+import { print, Report } from './write-fuzz/report.ts';
+import { runRound } from './write-fuzz/round.ts';
+import { routes } from './write-fuzz/routes.ts';
+import { Targets } from './write-fuzz/targets.ts';
+import { containerRoute } from './write-fuzz/worker.ts';
+
+const defaultInputs = 5000;
+const inputs = Number(process.env['PORTOLAN_FUZZ'] ?? defaultInputs);
+const seed = Number(process.env['PORTOLAN_SEED'] ?? 1);
+/** Each round starts with an empty server, which keeps the state bounded. */
+const inputsPerRound = 20_000;
+/** The time limit of the test on a busy machine, in ms. */
+const timeoutMs = 240_000 + 20 * inputs;
+
+test('the fuzzer has a generator for every write route', () => {
+  const writeRoutes = Object.entries(routePermissions).flatMap(([pattern, methods]) =>
+    Object.keys(methods).flatMap((method) => (method === 'GET' ? [] : [`${method} ${pattern}`])),
+  );
+  expect(new Set(routes.map(({ name }) => name))).toEqual(new Set(writeRoutes));
+});
+
+test(
+  'no input ends or stalls the server, and its log and snapshots keep the state',
+  { timeout: timeoutMs },
+  async () => {
+    const report = new Report();
+    const parts = {
+      report,
+      credentials: await createCredentials(),
+      targets: await Targets.start(),
+      client: await Client.create(),
+    };
+    const startMs = performance.now();
+    try {
+      for (let round = 0; round * inputsPerRound < inputs; round++) {
+        const count = Math.min(inputsPerRound, inputs - round * inputsPerRound);
+        report.position = `PORTOLAN_SEED=${seed + round} PORTOLAN_FUZZ=${count}`;
+        await runRound(count, new SeededRandom(seed + round), parts);
+        const rate = Math.round((1000 * report.inputs) / (performance.now() - startMs));
+        print(
+          `${report.inputs} of ${inputs} inputs, ${rate} per second, longest stall ${report.longestStallMs} ms, ${report.failures.length} failures`,
+        );
+      }
+    } finally {
+      parts.client.close();
+      parts.targets.close();
+    }
+    print(report.table());
+    expect(report.failures).toEqual([]);
+    expect(report.acceptedShare).toBeGreaterThan(0.4);
+    if (inputs < defaultInputs) return;
+    const acceptable = [
+      containerRoute,
+      ...routes.filter((route) => route.neverAccepted === undefined).map(({ name }) => name),
+    ];
+    expect(acceptable.filter((name) => !report.counts.get(name)?.accepted)).toEqual([]);
+  },
+);

@@ -1,0 +1,106 @@
+/** What a route generator produces, and what it has at hand. */
+import type { SeededRandom } from '../../../src/sim/seeded-random.ts';
+import type { Credentials } from './credentials.ts';
+import type { Targets } from './targets.ts';
+import { Values } from './values.ts';
+
+export interface ReadBack {
+  readonly path: string;
+  /** Whether the object must be found. It need not be if another worker may have changed it. */
+  readonly mustExist?: boolean;
+  /** Returns false if the response body contradicts what was written. */
+  readonly matches?: (text: string) => boolean;
+}
+
+export interface Input {
+  /** Follows the pattern of the route. It is not encoded yet. */
+  readonly suffix?: string;
+  readonly query?: Readonly<Record<string, string>>;
+  /** A string or buffer is sent as it is. Any other body is mutated and sent as JSON. */
+  readonly body?: string | Buffer | object;
+  /** The default is the management token. */
+  readonly token?: string;
+  /** Runs after a successful response, whose top-level fields it receives. It returns what to read back. */
+  readonly accepted?: (response: Readonly<Record<string, string>>) => {
+    readonly http?: readonly ReadBack[];
+    readonly dns?: readonly string[];
+    /** An address that the first DNS name must resolve to. */
+    readonly resolvesTo?: string | undefined;
+  } | void;
+}
+
+export interface Route {
+  /** The method and the pattern, as in `PUT /v1/kv/`. */
+  readonly name: string;
+  /** The relative frequency. */
+  readonly weight: number;
+  readonly generate: (context: Context) => Input;
+  /** The reason why a single running server accepts none of the inputs. */
+  readonly neverAccepted?: string;
+}
+
+export const route = (name: string, weight: number, generate: Route['generate']): Route => ({ name, weight, generate });
+
+/** The longest path suffix or query value, in characters. Encoded, several of them fit the limit of the headers. */
+const urlPartLengthMax = 40_000;
+
+export function encodePart(text: string): string {
+  return encodeURIComponent(text.slice(0, urlPartLengthMax).toWellFormed());
+}
+
+/** The number of valid names of each kind in one worker. Few names make writes hit existing objects. */
+const namesPerKind = 3;
+/** The number of IDs of each kind that a worker remembers. */
+const idsPerKind = 8;
+
+export interface Fixtures {
+  readonly targets: Targets;
+  readonly credentials: Credentials;
+  /** A valid snapshot archive. */
+  readonly archive: Buffer;
+}
+
+/** The state of one worker. Valid names carry its prefix, so that it can predict what it reads back. */
+export class Context extends Values {
+  readonly prefix: string;
+  readonly fixtures: Fixtures;
+  readonly #ids = new Map<string, string[]>();
+
+  constructor(random: SeededRandom, worker: number, fixtures: Fixtures) {
+    super(random);
+    this.prefix = `w${worker}-`;
+    this.fixtures = fixtures;
+  }
+
+  name(kind: string): string {
+    return `${this.prefix}${kind}${this.random.integer(namesPerKind)}`;
+  }
+
+  uniqueName(kind: string): string {
+    return `${this.prefix}${kind}${this.random.integer(2 ** 32)}`;
+  }
+
+  /** Whether a value is a valid name of this worker, which no other worker writes. */
+  owns(value: unknown): value is string {
+    return (
+      typeof value === 'string' && value.length < 30 && value.startsWith(this.prefix) && /^w\d+-[a-z]+\d$/.test(value)
+    );
+  }
+
+  remember(kind: string, id: unknown): void {
+    if (typeof id !== 'string') return;
+    const others = this.#ids.get(kind)?.filter((known) => known !== id) ?? [];
+    this.#ids.set(kind, [id, ...others.slice(0, idsPerKind - 1)]);
+  }
+
+  /** The ID of an object that this worker created, or an unknown ID if there is none. */
+  known(kind: string): string {
+    const ids = this.#ids.get(kind) ?? [];
+    return ids.length === 0 ? this.random.uuid() : this.pick(ids);
+  }
+
+  /** {@link known} for an object that is about to be deleted. */
+  take(kind: string): string {
+    return this.#ids.get(kind)?.pop() ?? this.random.uuid();
+  }
+}

@@ -1,0 +1,133 @@
+/** Inputs for config entries, intentions and the certificate authority. */
+import { type Context, encodePart, type Input, route, type Route } from './input.ts';
+
+const meshGateway = () => ({ Mode: 'local' });
+const expose = () => ({ Checks: false, Paths: [{ Path: '/a', ListenerPort: 1, LocalPathPort: 2, Protocol: 'http' }] });
+
+function routerRoute(c: Context): object {
+  const http = {
+    ...c.pick([{ PathExact: '/a' }, { PathPrefix: '/a' }, { PathRegex: '/a.*' }]),
+    ...c.some({
+      Header: [{ Name: 'x', Exact: 'y', Invert: true }],
+      QueryParam: [{ Name: 'x', Regex: 'y' }],
+      Methods: ['GET'],
+    }),
+  };
+  const retries = c.some({
+    RequestTimeout: '1s',
+    NumRetries: 1,
+    RetryOnConnectFailure: true,
+    RetryOnStatusCodes: [503],
+  });
+  return { Match: { HTTP: http }, Destination: { Service: c.name('service'), ...retries } };
+}
+
+const configEntries: Readonly<Record<string, (c: Context) => object>> = {
+  'service-defaults': (c) => ({ Protocol: 'http', ...c.some({ MeshGateway: meshGateway(), Expose: expose() }) }),
+  'proxy-defaults': (c) => ({
+    Name: 'global',
+    Config: { protocol: 'http', value: c.freeValue() },
+    ...c.some({ MeshGateway: meshGateway(), Expose: expose() }),
+  }),
+  'service-router': (c) => ({ Routes: c.list(2, () => routerRoute(c)) }),
+  'service-splitter': (c) => ({ Splits: [{ Weight: 40 }, { Weight: 60, Service: c.name('service') }] }),
+  'service-resolver': (c) =>
+    c.chance(0.2)
+      ? { Redirect: { Service: c.name('service'), ...c.some({ Datacenter: 'dc2', ServiceSubset: 'v1' }) } }
+      : {
+          Subsets: { v1: { Filter: 'Service.Meta.key == value', OnlyPassing: true } },
+          ...c.some({ DefaultSubset: 'v1', ConnectTimeout: '1s', Failover: { '*': { Datacenters: ['dc2'] } } }),
+        },
+  'ingress-gateway': (c) => ({
+    TLS: { Enabled: true },
+    Listeners: c.list(2, (at) => ({
+      Port: 8000 + at,
+      Protocol: 'http',
+      Services: [c.chance(0.1) ? { Name: '*' } : { Name: c.name('service'), Hosts: ['a.example.test'] }],
+    })),
+  }),
+  'terminating-gateway': (c) => ({
+    Services: [{ Name: c.chance(0.1) ? '*' : c.name('service'), ...c.some({ CAFile: '/nonexistent', SNI: 'a.test' }) }],
+  }),
+  'service-intentions': (c) => ({ Sources: [{ Name: c.name('service'), Action: 'allow', Description: 'text' }] }),
+};
+
+function setConfigEntry(c: Context): Input {
+  const [Kind, make] = c.pick(Object.entries(configEntries));
+  const body: Record<string, unknown> = {
+    Kind,
+    Name: c.name('service'),
+    ...make(c),
+    ...c.some({ Meta: { a: 'b' } }, 0.2),
+  };
+  return {
+    body,
+    query: c.some({ cas: c.numberText() }, 0.05),
+    accepted: () => {
+      const name = encodePart(String(body['Name']));
+      const derived = c.pick(['discovery-chain', 'catalog/gateway-services', 'internal/ui/gateway-services-nodes']);
+      return {
+        http: [{ path: `/v1/config/${Kind}/${name}` }, { path: `/v1/${derived}/${name}` }],
+        dns: [`${c.name('service')}.ingress.consul`],
+      };
+    },
+  };
+}
+
+function intention(c: Context, suffix: string): Input {
+  return {
+    suffix,
+    body: {
+      SourceName: c.uniqueName('source'),
+      DestinationName: c.chance(0.05) ? '*' : c.name('service'),
+      Action: c.pick(['allow', 'deny']),
+      ...c.some({ SourceNS: 'default', DestinationNS: 'default', SourceType: 'consul', Description: 'text' }),
+      ...c.some({ Meta: { a: 'b' }, DefaultAddr: 'a', DefaultPort: 1 }),
+    },
+    accepted: ({ ID = suffix }) => {
+      c.remember('intention', ID);
+      const match = `/v1/connect/intentions/match?by=destination&name=${c.name('service')}`;
+      return { http: [{ path: `/v1/connect/intentions/${encodePart(ID)}` }, { path: match }] };
+    },
+  };
+}
+
+const pair = (c: Context) => ({ source: c.mostly(c.name('service')), destination: c.mostly(c.name('service')) });
+
+export const meshRoutes: readonly Route[] = [
+  route('PUT /v1/config', 20, setConfigEntry),
+  route('DELETE /v1/config/', 4, (c) => ({
+    suffix: `${c.mostly(c.pick(Object.keys(configEntries)))}/${c.mostly(c.name('service'))}`,
+  })),
+  route('POST /v1/discovery-chain/', 2, (c) => ({
+    suffix: c.mostly(c.name('service')),
+    query: c.some({ 'compile-dc': c.mostly('dc2') }),
+    body: { OverrideMeshGateway: meshGateway(), OverrideProtocol: 'tcp', OverrideConnectTimeout: '1s' },
+  })),
+  route('POST /v1/connect/intentions', 3, (c) => intention(c, '')),
+  route('PUT /v1/connect/intentions/', 2, (c) => intention(c, c.mostly(c.known('intention')))),
+  route('DELETE /v1/connect/intentions/', 2, (c) => ({ suffix: c.mostly(c.take('intention')) })),
+  route('PUT /v1/connect/intentions/exact', 2, (c) => ({
+    query: pair(c),
+    body: { Action: 'deny', ...c.some({ Description: 'text', SourceType: 'consul' }) },
+  })),
+  route('DELETE /v1/connect/intentions/exact', 1, (c) => ({ query: pair(c) })),
+  // Only the built-in provider exists, and no input names the address of another.
+  route('PUT /v1/connect/ca/configuration', 2, (c) => ({
+    body: {
+      Provider: 'consul',
+      Config: {
+        LeafCertTTL: '72h',
+        ...c.some({ RotationPeriod: '2160h', IntermediateCertTTL: '8760h', CSRMaxPerSecond: 0, value: c.freeValue() }),
+        ...c.some({ PrivateKeyType: 'ec', PrivateKeyBits: 256, PrivateKey: '', RootCert: '' }, 0.2),
+      },
+      ...c.some({ State: { a: 'b' }, ForceWithoutCrossSigning: true }, 0.2),
+    },
+    accepted: () => ({
+      http: [
+        { path: '/v1/connect/ca/configuration', mustExist: true },
+        { path: `/v1/agent/connect/ca/leaf/${encodePart(c.mostly(c.name('service')))}` },
+      ],
+    }),
+  })),
+];
