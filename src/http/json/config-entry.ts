@@ -243,6 +243,20 @@ function snakeCase(name: string): string {
     .toLowerCase();
 }
 
+const nameIndexes = new WeakMap<Fields, ReadonlyMap<string, Field>>();
+
+/** Maps both spellings of each name to its field, so that a body with many keys costs one lookup for each. */
+function fieldsByName(fields: Fields): ReadonlyMap<string, Field> {
+  let byName = nameIndexes.get(fields);
+  if (byName === undefined) {
+    byName = new Map(
+      fields.flatMap((one) => [one.name.toLowerCase(), snakeCase(one.name)].map((name) => [name, one] as const)),
+    );
+    nameIndexes.set(fields, byName);
+  }
+  return byName;
+}
+
 class Decoder {
   readonly #problems: string[] = [];
   readonly #unknown: string[] = [];
@@ -276,9 +290,9 @@ class Decoder {
       this.#problems.push(`'${path}' expected a map, got '${goKindOf(given)}'`);
       return result;
     }
+    const byName = fieldsByName(fields);
     for (const [key, value] of Object.entries(given)) {
-      const lower = key.toLowerCase();
-      const found = fields.find(({ name }) => name.toLowerCase() === lower || snakeCase(name) === lower);
+      const found = byName.get(key.toLowerCase());
       if (found === undefined && saysNothing(value)) continue;
       if (found === undefined) this.#unknown.push(path + (path === '' ? '' : '.') + key);
       else {
@@ -374,7 +388,7 @@ class Decoder {
 
   #unparsable<T>(path: string, type: string, parser: string, value: unknown, zero: T): T {
     this.#problems.push(
-      `cannot parse '${path}' as ${type}: strconv.${parser}: parsing ${JSON.stringify(value)}: invalid syntax`,
+      `cannot parse '${path}' as ${type}: strconv.${parser}: parsing ${typeof value === 'string' ? JSON.stringify(value) : String(value)}: invalid syntax`,
     );
     return zero;
   }
