@@ -26,7 +26,7 @@ const textFields = lowerCaseSet(
 );
 const tagFields = lowerCaseSet('Tags ServiceTags');
 /** These are opaque, or have a limit of their own. The size of the request limits them too. */
-const exemptFields = lowerCaseSet('Config Value Output Rules');
+const exemptFields = lowerCaseSet('Value Output Rules');
 /** The keys of these maps are chosen by users and must not be mistaken for field names. */
 const mapFields = lowerCaseSet('Meta NodeMeta ServiceMeta TaggedAddresses Header State Subsets');
 /** Operations that store nothing are exempt, so that records from before these limits can be read and deleted. */
@@ -52,6 +52,8 @@ interface Position {
 
 function problemIn(value: unknown, at: Position): string | null {
   if (exemptFields.has(at.field)) return null;
+  // The content of a `Config` has no schema, and some of its strings are whole proxy configurations.
+  if (at.field === 'config') return excess(at.path, nestedElements(value), elementsMax, 'elements');
   if (typeof value === 'string') {
     return excess(
       at.path,
@@ -91,6 +93,11 @@ function objectProblem(object: Readonly<Record<string, unknown>>, at: Position):
     if (problem !== null) return problem;
   }
   return null;
+}
+
+function nestedElements(value: unknown): number {
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return 0;
+  return Object.values(value).reduce((sum: number, element) => sum + 1 + nestedElements(element), 0);
 }
 
 function excess(path: string, size: number, sizeMax: number, unit: string): string | null {

@@ -89,6 +89,7 @@ import { statusHandlers } from './status.ts';
 import { TombstoneGc } from './tombstone-gc.ts';
 import { txnHandlers } from './txn.ts';
 import { type BroadcastEvent, userEventHandlers } from './user-event.ts';
+import { withFieldLimits } from './write-limits.ts';
 
 /** `performance.leave_drain_time`, ms. */
 const leaveDrainMsDefault = 5_000;
@@ -460,7 +461,7 @@ export function createServer(options: ServerOptions): Server {
     ...(wan && wanHandlers(wan)),
   };
   const handlers: AnyHandlers = {
-    ...filterAfterAcl(enforced(unguarded, { resolver, store }), resolver),
+    ...filterAfterAcl(enforced(withFieldLimits(unguarded), { resolver, store }), resolver),
     ...serverCallHandlers(aclEndpoint, connectCa),
   };
   const snapshots = new ServerSnapshots({

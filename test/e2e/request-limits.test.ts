@@ -125,6 +125,11 @@ describe('a stored field', () => {
     ['Checks', '/v1/catalog/register', { ...node, Checks: Array.from({ length: 513 }, () => ({ Name: 'a' })) }],
     ['Ops.Node.Node.Node', '/v1/txn', [{ Node: { Verb: 'set', Node: { ...node, Node: name } } }]],
     ['DirEnt.Key', `/v1/kv/${'k'.repeat(65 * kib)}`, 'value'],
+    [
+      'Entry.Config',
+      '/v1/config',
+      { Kind: 'proxy-defaults', Name: 'global', Config: { a: Array.from({ length: 4096 }) } },
+    ],
     ['Entry.Name', '/v1/config', { Kind: 'service-defaults', Name: name }],
     ['tags', '/v1/agent/service/register', { Name: 'web', Tags: tags }],
     [

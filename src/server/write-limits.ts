@@ -1,0 +1,19 @@
+/** Applies the field limits to every write call, whether it arrives over HTTP or over RPC. */
+import { CallError, type CallName, storedFieldProblem } from '../model/index.ts';
+import { callKinds } from './call-kinds.ts';
+import type { Handler, Handlers } from './endpoint.ts';
+
+/** Records from before the limits must stay deletable. The datacenters write their federation states themselves. */
+const exemptCall = /Delete$|Deregister$|^FederationState\./;
+
+export function withFieldLimits(handlers: Handlers): Handlers {
+  const limited = <M extends CallName>(name: M): Handler<M> => {
+    const handler: Handler<M> = handlers[name];
+    if (callKinds[name] !== 'write' || exemptCall.test(name)) return handler;
+    return (request, signal) => {
+      const problem = storedFieldProblem(request);
+      return problem === null ? handler(request, signal) : Promise.reject(new CallError(problem));
+    };
+  };
+  return Object.fromEntries((Object.keys(handlers) as CallName[]).map((name) => [name, limited(name)])) as Handlers;
+}
