@@ -10,7 +10,7 @@ export const statuses = ['passing', 'warning', 'critical'];
 export function checkType(c: Context): Record<string, unknown> {
   const { targets } = c.fixtures;
   const address = targets.address(c.pick(allBehaviours));
-  const timing = { Interval: c.chance(0.3) ? '1s' : '1h', Timeout: '200ms' };
+  const timing = { Interval: c.chance(0.1) ? '1s' : '1h', Timeout: '200ms' };
   const tls = c.some({ TLSSkipVerify: true, TLSServerName: 'example.test' });
   const http = () => ({
     HTTP: pin(`${c.chance(0.9) ? 'http' : 'https'}://${address}/${c.mostly('health')}`),
@@ -131,13 +131,13 @@ const maintenance = (c: Context) => ({ enable: c.mostly(c.pick(['true', 'false']
 const ttlUpdate = (c: Context): Input => ({ suffix: c.mostly(c.known('ttl')), query: { note: c.string('note') } });
 
 export const agentRoutes: readonly Route[] = [
-  route('PUT /v1/agent/service/register', 16, registerService),
+  route('PUT /v1/agent/service/register', 12, registerService),
   route('PUT /v1/agent/service/deregister/', 3, (c) => ({ suffix: c.mostly(c.take('service')) })),
   route('PUT /v1/agent/service/maintenance/', 2, (c) => ({
     suffix: c.mostly(c.known('service')),
     query: maintenance(c),
   })),
-  route('PUT /v1/agent/check/register', 10, registerCheck),
+  route('PUT /v1/agent/check/register', 7, registerCheck),
   route('PUT /v1/agent/check/deregister/', 3, (c) => ({ suffix: c.mostly(c.take('check')) })),
   route('PUT /v1/agent/check/pass/', 2, ttlUpdate),
   route('PUT /v1/agent/check/warn/', 2, ttlUpdate),

@@ -3,11 +3,12 @@
  * ends the agent before the agent can reach anything but the mocks of the fuzzer.
  */
 import dgram from 'node:dgram';
+import { subscribe } from 'node:diagnostics_channel';
 import { openSync, readSync, writeSync } from 'node:fs';
 import net from 'node:net';
 
-/** The sampling interval, in ms. The CPU time between two samples is the time for which timers could not run. */
-const sampleIntervalMs = 5;
+/** The sampling interval, in ms. The start of a request is sampled too, so that concurrent requests do not add up. */
+const sampleIntervalMs = 20;
 /** Shorter stalls are not reported, in ms. */
 const reportedStallMs = 50;
 /** `host:port` pairs and socket paths. */
@@ -28,11 +29,13 @@ function mainThreadCpuClock() {
 
 const cpuMs = mainThreadCpuClock();
 let previousMs = cpuMs();
-setInterval(() => {
+function sample() {
   const stallMs = cpuMs() - previousMs;
   previousMs += stallMs;
   if (stallMs >= reportedStallMs) writeSync(2, `\nPROBE stall ${Math.round(stallMs)}\n`);
-}, sampleIntervalMs).unref();
+}
+setInterval(sample, sampleIntervalMs).unref();
+subscribe('http.server.request.start', sample);
 
 /** Wraps a method so that it only runs if `targetOf` returns an allowed target, or undefined for no new target. */
 function guard(prototype, method, targetOf) {

@@ -16,7 +16,7 @@ const workerCount = 12;
 /** The number of inputs between two snapshots. Later writes could hide a record that cannot be restored. */
 const inputsPerSnapshot = 10_000;
 /** How often the log of the agent is examined and discarded, in ms. */
-const logIntervalMs = 10;
+const logIntervalMs = 25;
 const heapLimitMb = 256;
 
 export interface RoundParts {

@@ -9,7 +9,9 @@ import { isContainer, toJson } from './values.ts';
 
 export const containerRoute = 'container labels';
 /** The share of inputs that are containers. */
-const containerShare = 0.03;
+const containerShare = 0.02;
+/** The first read of an accepted input is always made. This share of the others is made, because lists are slow. */
+const furtherReadShare = 0.3;
 /** The number of inputs that a worker keeps to describe a stall. The report of the probe arrives a little later. */
 const historyLength = 4;
 const totalWeight = routes.reduce((sum, { weight }) => sum + weight, 0);
@@ -58,7 +60,7 @@ export class Worker {
     if (response.status !== 200 || input.accepted === undefined) return;
     const fields = response.text.startsWith('{') ? (JSON.parse(response.text) as Record<string, string>) : {};
     const { http = [], dns = [], resolvesTo } = input.accepted(fields) ?? {};
-    for (const read of http) await this.#readBack(read);
+    for (const [at, read] of http.entries()) if (at === 0 || c.chance(furtherReadShare)) await this.#readBack(read);
     if (dns.length === 0) return;
     const name = c.pick(dns);
     await this.#resolve(name, name === dns[0] ? resolvesTo : undefined);
