@@ -163,7 +163,7 @@ class RunningAgent {
   readonly #warnings: readonly string[];
   readonly #settings: Settings;
   readonly #systemClock = new SystemClock();
-  /** Logs the exceptions of its timers. The server side, which runs Raft, uses the system clock directly. */
+  /** Logs the exceptions of its timers. Only Raft and the log itself use the system clock directly. */
   readonly #clock: Clock;
   readonly #random = new SystemRandom();
   readonly #log: LogSystem;
@@ -323,7 +323,8 @@ class RunningAgent {
           version: compatibleVersion,
           replicationToken: () => tokens.replication,
           membership: () => made.membership,
-          clock: this.#systemClock,
+          clock,
+          raftClock: this.#systemClock,
           random,
           logger,
           metrics,

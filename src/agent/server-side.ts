@@ -76,6 +76,8 @@ export interface ServerSideOptions {
   /** This server among the members; undefined until it is made, which needs the server. */
   readonly membership: () => Membership | undefined;
   readonly clock: Clock;
+  /** An exception in one of its timers ends the process, because Raft cannot continue after a skipped step. */
+  readonly raftClock: Clock;
   readonly random: Random;
   readonly logger: Logger;
   readonly metrics: Metrics;
@@ -105,7 +107,7 @@ export async function openServerSide(options: ServerSideOptions): Promise<Cluste
   const members = (): readonly Member[] => options.membership()?.members({ wan: false }) ?? [];
 
   const transport = new NetworkTransport({
-    clock,
+    clock: options.raftClock,
     logger: logger.named('server.raft'),
     dial: async ({ id, address: to }) => {
       const parts = splitHostPort(to);
@@ -313,7 +315,7 @@ async function openRaftLog(
   address: string,
   transport: NetworkTransport,
 ): Promise<{ readonly log: Consensus; close(): Promise<void> }> {
-  const { disk, config, clock, random, metrics, nodeId } = options;
+  const { disk, config, raftClock: clock, random, metrics, nodeId } = options;
   const logger = options.logger.named('server.raft');
   await disk.makeDirectory('');
   const recovery = await readPeersFile(disk, raftDirectory);
