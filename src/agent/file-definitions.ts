@@ -131,7 +131,7 @@ function* collectRemainingServices(
   registered: FileContext['registered'],
   fileIds: FilePlan['serviceIds'],
 ): Generator<void, { readonly ids: WideSet<string>; readonly ports: ReadonlySet<number> }> {
-  // A removed service is removed together with its sidecar, whoever registered the sidecar.
+  // Removing a service also removes its sidecar, even one that the API registered.
   const removedSidecars = new WideSet<string>();
   for (const [id, { origin }] of registered) {
     if (origin === 'file' && !fileIds.has(id)) removedSidecars.add(sidecarIdOf(id));
