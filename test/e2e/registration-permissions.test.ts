@@ -1,7 +1,8 @@
 import { request } from 'node:http';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { TestAgent } from '../helpers/test-agent.ts';
-import { createToken, managementToken, startAclAgent } from './support/acl-agent.ts';
+import { createToken, managementToken } from './support/acl.ts';
+import { startAclAgent } from './support/acl-agent.ts';
 
 const otherNodeId = '0000000a-0000-4000-8000-000000000000';
 const ttl = { TTL: '10h', Status: 'passing' };
@@ -24,7 +25,7 @@ const readState = async (): Promise<string[]> => {
 beforeAll(async () => {
   agent = await startAclAgent('agent');
   const rules = ['service_prefix "web"', 'node "mine"', 'node "EXT"', 'session "EXT"'];
-  web = (await createToken(agent, rules.map((rule) => `${rule} { policy = "write" }`).join('\n'))).SecretID;
+  web = (await createToken(agent, rules.map((rule) => `${rule} { policy = "write" }`).join('\n'))).secret;
   const services = [
     { Name: 'web', Check: { CheckID: 'web-check', ...ttl } },
     { Name: 'db', Check: { CheckID: 'db-check', ...ttl } },
@@ -98,9 +99,9 @@ describe('a token for one service is denied, and nothing changes', () => {
 
 test('a rule that denies a service also denies other spellings of its name', async () => {
   const rules = 'service_prefix "" { policy = "write" }\nservice "db" { policy = "deny" }';
-  const { SecretID } = await createToken(agent, rules);
-  expect((await agent.put(...service({ ID: 'x', Name: 'DB' }), SecretID)).status).toBe(403);
-  expect((await agent.put(...service({ ID: 'x', Name: 'Other' }), SecretID)).status).toBe(200);
+  const { secret } = await createToken(agent, rules);
+  expect((await agent.put(...service({ ID: 'x', Name: 'DB' }), secret)).status).toBe(403);
+  expect((await agent.put(...service({ ID: 'x', Name: 'Other' }), secret)).status).toBe(200);
 });
 
 test('a token may register its own sidecar, and a service with its check in one transaction', async () => {

@@ -4,7 +4,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { HealthCheck } from '../../src/model/index.ts';
 import type { TestAgent } from '../helpers/test-agent.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { aclConfig, createToken, managementToken, startAclAgent, type Token } from './support/acl-agent.ts';
+import { createToken, managementToken, type TestToken } from './support/acl.ts';
+import { aclConfig, startAclAgent } from './support/acl-agent.ts';
 
 let agent: TestAgent;
 beforeAll(async () => {
@@ -12,13 +13,13 @@ beforeAll(async () => {
 });
 afterAll(() => agent?.close());
 
-const newToken = (prefix = ''): Promise<Token> => createToken(agent, `service_prefix "${prefix}" { policy = "write" }`);
-const deleteToken = (token: Token) => agent.request('DELETE', `/v1/acl/token/${token.AccessorID}`, '', managementToken);
-const setDefault = (token: Token) => agent.put('/v1/agent/token/default', { Token: token.SecretID }, managementToken);
+const newToken = (prefix = ''): Promise<TestToken> =>
+  createToken(agent, `service_prefix "${prefix}" { policy = "write" }`);
+const setDefault = (token: TestToken) => agent.put('/v1/agent/token/default', { Token: token.secret }, managementToken);
 
-async function register(Name: string, token?: Token): Promise<void> {
+async function register(Name: string, token?: TestToken): Promise<void> {
   const body = { Name, Check: { CheckID: Name, TTL: '10h', Status: 'passing' } };
-  expect((await agent.put('/v1/agent/service/register', body, token?.SecretID)).status).toBe(200);
+  expect((await agent.put('/v1/agent/service/register', body, token?.secret)).status).toBe(200);
 }
 
 async function catalogChecks(service: string): Promise<HealthCheck[]> {
@@ -50,11 +51,11 @@ test('a registration without a token follows a rotation of the default token', a
   await register('drained');
   await agent.put('/v1/agent/service/maintenance/drained?enable=true');
   await setDefault(second);
-  await deleteToken(first);
+  await first.delete();
   await expectFailureInCatalog('web');
   for (const directory of ['services', 'checks'].map((name) => join(agent.dataDir, name))) {
     for (const name of readdirSync(directory).filter((each) => each !== 'state')) {
-      expect(readFileSync(join(directory, name), 'utf8')).not.toContain(first.SecretID);
+      expect(readFileSync(join(directory, name), 'utf8')).not.toContain(first.secret);
     }
   }
 });
@@ -64,7 +65,7 @@ test('a check that moves to a service with another token reaches the catalog', a
   for (const owner of ['a', 'b']) {
     const services = Object.entries({ a, b }).map(([name, token]) => ({
       name,
-      token: token.SecretID,
+      token: token.secret,
       checks: name === owner ? [{ id: 'shared', ttl: '10h' }] : [],
     }));
     agent.configure({ ...aclConfig('agent'), services });
@@ -79,15 +80,15 @@ test('default tokens that an earlier version stored follow a rotation, but expli
   await register('rotated-after', current);
   rewriteInEarlierFormat();
   await register('explicit', explicit);
-  await deleteToken(former);
-  await deleteToken(explicit);
-  agent.configure(aclConfig('agent', { default: current.SecretID }));
+  await former.delete();
+  await explicit.delete();
+  agent.configure(aclConfig('agent', { default: current.secret }));
   await agent.restart();
   await expectFailureInCatalog('rotated-before');
 
   // The old default token still exists, but it has lost its permissions.
   await setDefault(next);
-  await agent.put(`/v1/acl/token/${current.AccessorID}`, { Policies: [] }, managementToken);
+  await current.setRules('operator = "read"');
   await expectFailureInCatalog('rotated-after');
 
   await agent.put('/v1/agent/check/fail/explicit', '', managementToken);

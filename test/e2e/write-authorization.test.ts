@@ -3,7 +3,8 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { SeededRandom } from '../../src/sim/seeded-random.ts';
 import { seedsOf } from '../helpers/settings.ts';
-import { createToken, managementToken, startAclAgent } from './support/acl-agent.ts';
+import { createToken, managementToken } from './support/acl.ts';
+import { startAclAgent } from './support/acl-agent.ts';
 import { agentNode, allGrants, RandomWrites, type WriteKind, writeKinds } from './support/random-writes.ts';
 import { changedKeys, type Grants, takeSnapshot, violations } from './support/write-oracle.ts';
 
@@ -26,7 +27,7 @@ test.each(seedsOf({ byHand: 1, inCi: 2 }))(
     const tokens: { secret: string; rules: string; grants: Grants }[] = [];
     while (tokens.length < tokensPerSeed) {
       const policy = random.policy();
-      tokens.push({ ...policy, secret: (await createToken(agent, policy.rules)).SecretID });
+      tokens.push({ ...policy, secret: (await createToken(agent, policy.rules)).secret });
     }
 
     const outcomes: { kind: WriteKind; isDenied: boolean; isEffective: boolean }[] = [];

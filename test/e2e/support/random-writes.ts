@@ -9,7 +9,9 @@ const services = ['web', 'db', 'api'];
 const serviceNames = [...services, ...services.map((name) => `${name}-sidecar-proxy`)];
 const serviceIds = ['web', 'db', 'x', 'y', 'x-sidecar-proxy'];
 const checkIds = ['c1', 'c2', 'c3', 'web', 'service:x', 'service:web'];
-const reservedCheckIds = ['serfHealth', '_node_maintenance', '_service_maintenance:x', '_service_maintenance:db'];
+const maintenanceCheckIds = ['_node_maintenance', '_service_maintenance:x', '_service_maintenance:db'];
+/** The leader removes a catalog node that has `serfHealth` but is no member, so only agent writes use that ID. */
+const reservedCheckIds = ['serfHealth', ...maintenanceCheckIds];
 const keys = ['a/1', 'a/2', 'b/1', 'b/2'];
 
 const namesByResource = {
@@ -149,8 +151,8 @@ export class RandomWrites {
     return this.pick(ids.length > 0 ? ids : nodeIds.slice(-1));
   }
 
-  #checkId(): string {
-    return this.chance(0.12) ? this.pick(reservedCheckIds) : this.#spelling(checkIds);
+  #checkId(reserved: readonly string[] = reservedCheckIds): string {
+    return this.chance(0.12) ? this.pick(reserved) : this.#spelling(checkIds);
   }
 
   #proxy(): object {
@@ -196,8 +198,8 @@ export class RandomWrites {
     const ServiceID = this.#maybe(0.7, newServiceId ?? this.#existing(catalogKey('service', Node), serviceIds));
     return {
       Node,
-      CheckID: this.#maybe(0.8, this.#checkId()),
-      Name: this.#checkId(),
+      CheckID: this.#maybe(0.8, this.#checkId(maintenanceCheckIds)),
+      Name: this.#checkId(maintenanceCheckIds),
       ServiceID,
       ServiceName: this.#maybe(0.2, this.pick(services)),
       Status: this.pick(['passing', 'passing', 'critical']),
