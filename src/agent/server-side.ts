@@ -337,7 +337,7 @@ async function openRaftLog(
     log,
     stable,
     snapshots,
-    stateMachine: new MeasuredState({ store, clock, metrics }),
+    stateMachine: new MeasuredState({ store, clock, metrics, logger }),
     transport,
     speaksPreVote: (id) =>
       (options.membership()?.members({ wan: false }) ?? []).some((member) => {

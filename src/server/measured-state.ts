@@ -1,7 +1,7 @@
 /** How long commands take to be applied, by kind (`raft.fsm.apply`, `fsm.*`), whichever log they come from. */
-import type { Clock, Metrics } from '../ports/index.ts';
+import type { Clock, Logger, Metrics } from '../ports/index.ts';
 import type { LogEntry, StateMachine } from '../raft/index.ts';
-import { type Command, type CommandName, ReplicatedState, type StateStore } from '../state/index.ts';
+import { type Command, CommandFaultError, type CommandName, ReplicatedState, type StateStore } from '../state/index.ts';
 import { aclCommandSamples } from './acl/command-samples.ts';
 
 const applySample: readonly string[] = ['raft', 'fsm', 'apply'];
@@ -34,18 +34,28 @@ export class MeasuredState implements StateMachine {
   readonly #state: ReplicatedState;
   readonly #clock: Clock;
   readonly #metrics: Metrics;
+  readonly #logger: Logger | undefined;
   #command: Command | undefined;
 
-  constructor(options: { readonly store: StateStore; readonly clock: Clock; readonly metrics: Metrics }) {
+  constructor(options: {
+    readonly store: StateStore;
+    readonly clock: Clock;
+    readonly metrics: Metrics;
+    readonly logger?: Logger;
+  }) {
     this.#state = new ReplicatedState(options.store, (command) => (this.#command = command));
     this.#clock = options.clock;
     this.#metrics = options.metrics;
+    this.#logger = options.logger;
   }
 
   apply(entry: LogEntry): unknown {
     const startMs = this.#clock.monotonicMs();
     this.#command = undefined;
     const result = this.#state.apply(entry);
+    if (result instanceof CommandFaultError) {
+      this.#logger?.error('Skipped a log entry that cannot be applied', { index: entry.Index, error: result });
+    }
     // A chunk that is not the last is no command yet.
     if (this.#command !== undefined) {
       sampleCommand(this.#metrics, this.#command, this.#clock.monotonicMs() - startMs);

@@ -100,6 +100,7 @@ describe('data that an earlier release could not read', () => {
       command('Txn', { Ops: setAndList }),
     ]);
     expect((await agent.get('/v1/catalog/node/negative')).json).toBeNull();
+    expect(agent.log).toMatch(/Skipped a log entry.*OutputMaxSize/);
     expect((await agent.get('/v1/catalog/service/nul')).json).toEqual([]);
     expect((await agent.get('/v1/kv/x')).status).toBe(200);
     expect((await agent.get('/v1/kv/p/129999')).status).toBe(200);
