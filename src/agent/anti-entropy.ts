@@ -5,6 +5,7 @@
  * has sent.
  */
 import { setMaxListeners } from 'node:events';
+import { MsgpackError } from '../codec/index.ts';
 import { type Clock, type Logger, pacer, type Random, type Timer, visitInTurns } from '../ports/index.ts';
 import {
   CallError,
@@ -18,6 +19,7 @@ import {
 import { refusalText } from '../rpc/index.ts';
 import { isServersFault } from '../server/index.ts';
 import { isBlocked } from './acl.ts';
+import { FailedItems } from './failed-items.ts';
 import type { LocalState, Origin, Removal } from './local-state.ts';
 
 /** Time between full syncs, plus as much again at random (ms). */
@@ -88,6 +90,7 @@ export class AntiEntropy {
   #failures = 0;
   /** What was told to be refused, with the reason: it is told once. */
   readonly #refusals = new Map<string, string>();
+  readonly #failedItems = new FailedItems();
   #started = false;
   readonly #stopped = new AbortController();
   #paused = 0;
@@ -336,12 +339,18 @@ export class AntiEntropy {
     const state = this.#state;
     // First of all, with the agent's own token: others may have no rights over the node.
     if (!this.#nodeInfoInSync) await this.#syncNodeInfo();
+    const items = this.#failedItems;
+    items.beginRound();
     await this.#sendRemovals('service', state.removedServices);
-    await this.#sendEach(state.dirtyServices, (id) => this.#syncService(id));
+    await this.#sendEach(state.dirtyServices, (id) => items.send(`service ${id}`, () => this.#syncService(id)));
     await this.#sendRemovals('check', state.removedChecks);
     await this.#sendEach(this.#dirtyChecksByService(), async (ids) => {
-      for (const id of ids) await this.#syncCheck(id);
+      for (const id of ids) await items.send(`check ${id}`, () => this.#syncCheck(id));
     });
+    const retries = items.retries();
+    await this.#sendEach(retries, (send) => send());
+    // These items were sent out of order, so a full sync verifies the result.
+    if (retries.length > 0) this.#fullDue = true;
   }
 
   /** Those of one service together, to go one after the other: the first may have to bring the service along. */
@@ -402,7 +411,10 @@ export class AntiEntropy {
     const token = this.#tokenOf(local);
     const refusal = await this.#attempt(() => this.#register({ Service: service, Checks: checks }, token));
     state.markServiceInSync(id, service);
-    for (const check of checks) state.markCheckInSync(check.CheckID, check);
+    // The catalog may hold an earlier version of an invalid service, so its checks are still sent on their own.
+    if (refusal === undefined || isBlocked(refusal)) {
+      for (const check of checks) state.markCheckInSync(check.CheckID, check);
+    }
     if (refusal !== undefined) {
       await this.#refused(`service ${id}`, 'Service registration', { service: id }, refusal, token);
       return;
@@ -424,6 +436,7 @@ export class AntiEntropy {
     if (refusal?.message.includes(missingService) === true && state.services.get(check.ServiceID)?.inSync === true) {
       state.markServiceDirty(check.ServiceID);
       await this.#syncService(check.ServiceID);
+      if (this.#refusals.has(`service ${check.ServiceID}`)) state.markCheckInSync(id, check);
       return;
     }
     state.markCheckInSync(id, check);
@@ -432,12 +445,15 @@ export class AntiEntropy {
   }
 
   async #sendRemovals(kind: 'service' | 'check', removals: Map<string, Removal>): Promise<void> {
-    await this.#sendEach(removals, async ([id, removal]) => {
-      if (removal.isRefused) return;
+    const send = async (id: string, removal: Removal): Promise<void> => {
+      if (removal.isRefused || removals.get(id) !== removal) return;
       removal.isRefused = !(await this.#deregister(kind, id, removal));
       // Registered again meanwhile, it is no removal any more.
       if (!removal.isRefused && removals.get(id) === removal) removals.delete(id);
-    });
+    };
+    await this.#sendEach(removals, ([id, removal]) =>
+      this.#failedItems.send(`removed ${kind} ${id}`, () => send(id, removal)),
+    );
   }
 
   /**
@@ -492,12 +508,13 @@ export class AntiEntropy {
     );
   }
 
-  /** @returns why the servers refuse; other failures are thrown. */
+  /** @returns why the servers refuse, or why the request cannot be encoded; other failures are thrown. */
   async #attempt(write: () => Promise<void>): Promise<CallError | undefined> {
     try {
       await write();
       return undefined;
     } catch (error) {
+      if (error instanceof MsgpackError) return new CallError(error.message, { cause: error });
       if (error instanceof CallError && !isServersFault(error)) return error;
       throw error;
     }

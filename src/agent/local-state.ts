@@ -45,6 +45,8 @@ export interface Removal {
   readonly origin: Origin;
   /** The servers refuse it: they are asked again when the next full sync finds it there. */
   isRefused: boolean;
+  /** The checks of a removed service, which the servers delete with it. */
+  readonly checks?: ReadonlyMap<string, Removal>;
 }
 
 /** What has happened here, for who tells it on. */
@@ -162,7 +164,7 @@ export class LocalState {
     this.#serviceSpellings.add(id);
     if (before !== undefined) this.#countPort(before.Port, -1);
     this.#countPort(entry.service.Port, 1);
-    this.removedServices.delete(id);
+    this.#cancelRemoval(id);
     this.dirtyServices.add(id);
     if (before === undefined) this.#onNews({ kind: 'registered', service: entry.service });
     else if (isElsewhere(before, entry.service)) this.#onNews({ kind: 'moved', service: entry.service });
@@ -173,14 +175,19 @@ export class LocalState {
   removeService(id: string): boolean {
     const entry = this.#services.get(id);
     if (!entry) return false;
-    for (const checkId of this.checkIdsOf(id)) this.#forgetCheck(checkId);
+    const checks = new Map<string, Removal>();
+    for (const checkId of this.checkIdsOf(id)) {
+      const { token, origin } = this.#checks.get(checkId)!;
+      checks.set(checkId, { token, origin, isRefused: false });
+      this.#forgetCheck(checkId);
+    }
     this.#checksOfService.delete(id);
     this.#services.delete(id);
     this.#serviceRecords.delete(id);
     this.#serviceSpellings.delete(id);
     this.#countPort(entry.service.Port, -1);
     this.dirtyServices.delete(id);
-    this.removedServices.set(id, { token: entry.token, origin: entry.origin, isRefused: false });
+    this.removedServices.set(id, { token: entry.token, origin: entry.origin, isRefused: false, checks });
     this.#onNews({ kind: 'gone', service: entry.service });
     this.#changed(true, id);
     return true;
@@ -304,6 +311,14 @@ export class LocalState {
     this.#services.set(id, { ...entry, service });
     this.#serviceRecords.set(id, service);
     this.#changed(false, id);
+  }
+
+  /** The service stays in the catalog, so the checks that its removal would have deleted are removed one by one. */
+  #cancelRemoval(serviceId: string): void {
+    for (const [id, removal] of this.removedServices.get(serviceId)?.checks ?? []) {
+      if (!this.#checks.has(id)) this.removedChecks.set(id, removal);
+    }
+    this.removedServices.delete(serviceId);
   }
 
   #countPort(port: number, by: 1 | -1): void {

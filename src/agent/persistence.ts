@@ -4,6 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { encodeGoJson, parseGoJson } from '../codec/index.ts';
+import { withFloats } from '../http/index.ts';
 import {
   type CheckDefinition,
   type CheckStatus,
@@ -282,7 +283,8 @@ export class Persistence {
       try {
         const content = await this.#files.read(path);
         if (content === undefined) continue;
-        found.push(decode(object(parseGoJson(content))));
+        // Registrations hold no bigint: a long integer in a file was a float when it was written.
+        found.push(decode(object(withFloats(parseGoJson(content)))));
       } catch (error) {
         // One bad file must not keep the agent, or the other registrations, from starting.
         this.#logger.error('unreadable registration skipped; delete the file, or register again', {

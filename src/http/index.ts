@@ -19,6 +19,7 @@ export type { DatacenterView } from './endpoints/datacenters.ts';
 export type { SummaryView } from './endpoints/summary.ts';
 export type { TimelineView } from './endpoints/agent-timeline.ts';
 export { ConfigEntryError, decodeConfigEntry } from './json/config-entry.ts';
+export { withFloats } from './json/decode.ts';
 export type { HttpListener } from './listeners.ts';
 export { type HttpOptions, httpOptionDefaults } from './options.ts';
 export { createHttpServer, type HttpServer } from './server.ts';

@@ -793,3 +793,45 @@ describe('beside servers of newer Consul', () => {
     expect(servers.calls).toEqual(['Catalog.NodeServiceList', 'Health.NodeChecks']);
   });
 });
+
+describe('one item that cannot be synced', () => {
+  test('does not delay the others when its failure looks like an outage', async () => {
+    const { clock, servers, state, antiEntropy, addService } = setUp(0, { isLimited: () => true });
+    servers.refuse = (_, { Service }) =>
+      (Service as NodeService | undefined)?.ID === 'bad' ? 'No cluster leader' : undefined;
+    antiEntropy.start();
+    addService('bad');
+    addService('good');
+    await clock.advance(7000);
+    state.updateCheck('service:good', 'warning', 'slow');
+    await antiEntropy.syncChanges();
+    expect(servers.checks.get('service:good')?.Status).toBe('warning');
+    servers.refuse = () => undefined;
+    await clock.advance(31_000);
+    expect(servers.services.has('bad')).toBe(true);
+  });
+
+  test('does not take its checks with it when the catalog holds an earlier version', async () => {
+    const { clock, servers, state, antiEntropy, addService } = setUp();
+    antiEntropy.start();
+    addService('web-1');
+    await clock.advance(1);
+    servers.refuse = (_, { Service }) => (Service === undefined ? undefined : 'invalid service');
+    addService('web-1', 81);
+    state.updateCheck('service:web-1', 'warning', 'slow');
+    await antiEntropy.syncChanges();
+    expect(servers.checks.get('service:web-1')?.Status).toBe('warning');
+  });
+});
+
+test('a service that is registered again before its removal is sent loses its old checks', async () => {
+  const { clock, servers, state, antiEntropy, addService } = setUp();
+  antiEntropy.start();
+  addService('web-1');
+  await clock.advance(1);
+  state.removeService('web-1');
+  state.setService({ service: serviceRecord({ id: 'web-1', name: 'web' }), token: '', origin: 'api' });
+  await antiEntropy.syncChanges();
+  expect([...servers.services.keys()]).toEqual(['web-1']);
+  expect([...servers.checks.keys()]).toEqual([]);
+});

@@ -1,0 +1,42 @@
+/**
+ * A failed request ends a round of anti-entropy, because the servers are probably unreachable. The cause can also be the
+ * item itself. Later rounds therefore send the items that have failed after all others, the latest failure last.
+ */
+type Send = () => Promise<void>;
+
+export class FailedItems {
+  /** In the order of their last failure. */
+  readonly #keys = new Set<string>();
+  readonly #postponed = new Map<string, Send>();
+
+  beginRound(): void {
+    this.#postponed.clear();
+  }
+
+  /** Sends an item now, or postpones it if its last attempt failed. */
+  async send(key: string, send: Send): Promise<void> {
+    if (this.#keys.has(key)) this.#postponed.set(key, send);
+    else await this.#attempt(key, send);
+  }
+
+  /** Returns the items that this round has postponed, and forgets those that no longer need to be sent. */
+  retries(): readonly Send[] {
+    const retries: Send[] = [];
+    for (const key of this.#keys) {
+      const send = this.#postponed.get(key);
+      if (send === undefined) this.#keys.delete(key);
+      else retries.push(() => this.#attempt(key, send));
+    }
+    return retries;
+  }
+
+  async #attempt(key: string, send: Send): Promise<void> {
+    this.#keys.delete(key);
+    try {
+      await send();
+    } catch (error) {
+      this.#keys.add(key);
+      throw error;
+    }
+  }
+}
