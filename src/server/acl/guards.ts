@@ -359,7 +359,7 @@ export const guards: Guards = {
   'Operator.AutopilotSetConfiguration': operatorWrite,
   'Operator.ServerHealth': operatorRead,
   'ConnectCA.Roots': open,
-  'ConnectCA.ConfigurationGet': operatorRead,
+  'ConnectCA.ConfigurationGet': operatorWrite,
   'ConnectCA.ConfigurationSet': operatorWrite,
   'ConnectCA.Sign': {
     allows: async ({ authorizer }, { CSR }) => {
