@@ -37,6 +37,7 @@ import type { DesiredService } from './service-builder.ts';
 import type { HostAddress, RegistratorOptions } from './options.ts';
 import { leftoverContainer, ownershipOf } from './ownership.ts';
 import { Backoff, Limiter } from './retry.ts';
+import { comparingDocuments } from './same-document.ts';
 import { type Settings, settingsOf } from './settings.ts';
 
 /** Containers worked on at once: enough to hide latency, too few to be a storm. */
@@ -595,7 +596,8 @@ class Reconciler implements Registrator {
   async #map(record: ContainerRecord, facts: ContainerFacts, settings: Settings): Promise<Mapping> {
     const hostAddress = settings.hostAddress();
     const last = record.mapped;
-    if (last?.settings === settings && isDeepStrictEqual([last.facts, last.hostAddress], [facts, hostAddress])) {
+    const comparing = comparingDocuments([last?.facts, last?.hostAddress], [facts, hostAddress]);
+    if (last?.settings === settings && (await inTurns(this.#clock, comparing))) {
       // The newer of two equal documents is the one that others hold, too.
       record.mapped = { ...last, facts };
       return last.mapping;

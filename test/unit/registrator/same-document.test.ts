@@ -1,0 +1,15 @@
+import { expect, test } from 'vitest';
+import { atOnce } from '../../../src/ports/index.ts';
+import { comparingDocuments } from '../../../src/registrator/same-document.ts';
+
+test.each([
+  [{ a: [1, { b: null }], c: 'x' }, { c: 'x', a: [1, { b: null }] }, true],
+  [new Map([['a', { b: 1 }]]), new Map([['a', { b: 1 }]]), true],
+  [new Map([['a', { b: 1 }]]), new Map([['a', { b: 2 }]]), false],
+  [{ a: 1 }, { a: 1, b: 2 }, false],
+  [{ a: undefined }, { b: undefined }, false],
+  [{ a: null }, { a: {} }, false],
+  [[], {}, false],
+])('%o and %o are equal: %s', (a, b, expected) => {
+  expect(atOnce(comparingDocuments(a, b))).toBe(expected);
+});
