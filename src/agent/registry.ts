@@ -23,7 +23,7 @@ import {
   taggedAddressesProblem,
 } from '../model/index.ts';
 import { type Clock, inTurns, type Logger, pacer, type Timer, visitInTurns } from '../ports/index.ts';
-import { ownershipOf } from '../registrator/index.ts';
+import { isContainerCheckId, ownershipOf } from '../registrator/index.ts';
 import type { Authorizer } from '../server/index.ts';
 import type { AntiEntropy } from './anti-entropy.ts';
 import type { CapturedTokens } from './captured-tokens.ts';
@@ -173,14 +173,14 @@ export class Registry {
     { replaceExistingChecks, origin, keepsCheck }: Omit<RegisterOptions, 'token'>,
   ): Promise<void> {
     const state = this.#state;
-    const dropped = replaceExistingChecks
-      ? [...state.checkIdsOf(service.ID)].filter(
-          (id) =>
-            !checks.some(({ check }) => check.CheckID === id) &&
-            !id.startsWith(serviceMaintenanceCheckPrefix) &&
-            keepsCheck?.(id) !== true,
-        )
-      : [];
+    // The checks of a container would fail the service that replaces it as soon as the container ends.
+    const replacesContainer = isOfContainer(state.services.get(service.ID)?.service) && !isOfContainer(service);
+    const isDropped = (id: string): boolean =>
+      (replacesContainer && isContainerCheckId(id, service.ID)) ||
+      (replaceExistingChecks && !id.startsWith(serviceMaintenanceCheckPrefix) && keepsCheck?.(id) !== true);
+    const dropped = [...state.checkIdsOf(service.ID)].filter(
+      (id) => isDropped(id) && !checks.some(({ check }) => check.CheckID === id),
+    );
     // The registrator says such things of the container and its labels; a sidecar has its service's name.
     if (origin !== 'registrator' && service.LocallyRegisteredAsSidecar !== true) {
       for (const { message, fields } of registrationAdvice(service, state.services.get(service.ID)?.service)) {
@@ -266,12 +266,13 @@ export class Registry {
       const { check, definition, fromRegistrator } = persisted;
       const origin = fromRegistrator === true ? 'registrator' : 'api';
       const serviceGone = check.ServiceID !== '' && !this.#state.services.has(check.ServiceID);
+      const isReplaced = origin === 'registrator' && !isOfContainer(this.#state.services.get(check.ServiceID)?.service);
       const forbidden = definition !== undefined && this.#guard.scriptRefusal(definition, origin) !== undefined;
       if (this.#state.checks.has(check.CheckID)) {
         await tolerateDiskError(persistence.removeCheckRegistration(check.CheckID));
         continue;
       }
-      if (serviceGone || forbidden) {
+      if (serviceGone || isReplaced || forbidden) {
         if (forbidden) {
           this.#logger.warn('check is not allowed any more, purging it', { check: check.CheckID });
         }

@@ -75,7 +75,21 @@ describe.each(['the agent', 'portolan registrator'])('%s', (mode) => {
     await registerByApi({ ID: 'late', Name: 'by-hand', Port: 1 });
     await remove('late');
     expect((await host.services())['late']).toMatchObject({ Service: 'by-hand' });
+    expect(await host.checks()).not.toHaveProperty(['service:late']);
   });
+
+  test.skipIf(isStandalone)(
+    'a service that a file defines at a restart does not inherit the checks of a container',
+    async () => {
+      await host.register('moved', { name: 'moved', ports: { 80: 8010 }, labels: { SERVICE_ID: 'moved', ...ttl } });
+      await logged('service=moved');
+      host.agent.configure({ ...config, services: [...config.services, { id: 'moved', name: 'by-file' }] });
+      await host.agent.restart();
+      await remove('moved');
+      expect((await host.services())['moved']).toMatchObject({ Service: 'by-file' });
+      expect(await host.checks()).not.toHaveProperty(['service:moved']);
+    },
+  );
 
   test('the name and the ID of the servers are reserved', async () => {
     host.engine.run({ name: 'by-id', ports: { 80: 8002 }, labels: { SERVICE_ID: 'consul' } });
