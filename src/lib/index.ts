@@ -22,5 +22,4 @@ export { numberOfName, WideWeakMap } from './wide-weak-map.ts';
 export { WideMap, WideSet } from './wide-map.ts';
 export { frozenList } from './frozen-list.ts';
 export { redactUrl, redactUrlPasswords } from './url-password.ts';
-export { boundedKey } from './bounded-key.ts';
 export { trimTrailing } from './trim-trailing.ts';

@@ -45,3 +45,4 @@ export { createServer, type Server, type ServerOptions } from './server.ts';
 export type { SavedSnapshot, Snapshots, SnapshotTarget } from './snapshots.ts';
 export { tombstoneGranularityMs, tombstoneTtlMs } from './tombstone-gc.ts';
 export { createRouter, isServersFault, type Router, type RouterOptions, type RpcLimits } from './router/index.ts';
+export { boundedKey } from './bounded-key.ts';

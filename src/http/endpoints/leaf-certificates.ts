@@ -4,7 +4,7 @@
  */
 import { generateKeyPairSync } from 'node:crypto';
 import { makeCertificateRequest } from '../../codec/index.ts';
-import { boundedKey } from '../../lib/index.ts';
+import { boundedKey } from '../../server/index.ts';
 import {
   type CachedCaller,
   CallError,

@@ -2,7 +2,7 @@
  * The rights of tokens as a client agent learns them: by asking servers for the token, its roles and its policies, and
  * remembering each for a while. What to do when no server answers is the operator's choice (`acl.down_policy`).
  */
-import { boundedKey } from '../../lib/index.ts';
+import { boundedKey } from '../bounded-key.ts';
 import { type ACLPolicy, type ACLRole, type ACLToken, anonymousTokenSecret, CallError } from '../../model/index.ts';
 import type { Clock, Logger } from '../../ports/index.ts';
 import type { ServersCaller } from '../cluster.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { boundedKey } from '../../../src/lib/index.ts';
+import { boundedKey } from '../../../src/server/index.ts';
 
 test('long texts get short keys that are stable and distinct', () => {
   const long = 'x'.repeat(100_000);
