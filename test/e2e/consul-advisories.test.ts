@@ -79,6 +79,12 @@ describe('filter expressions', () => {
     expect([response.status, response.json]).toEqual([200, []]);
   });
 
+  test('/v1/agent/services does not evaluate a filter on hidden services', async () => {
+    await manage(agent, 'PUT', '/v1/agent/service/register', { Name: 'local', Meta: { key: hidden } });
+    const response = await get('/v1/agent/services', expensive('Meta.key'), nodeReader);
+    expect([response.status, response.json]).toEqual([200, {}]);
+  });
+
   test('the expression of the previous tests fails for a token that can read the records', async () => {
     expect((await get('/v1/health/checks/db', expensive('Notes'), managementSecret)).text).toContain('take too long');
   });
@@ -161,6 +167,30 @@ test('a certificate request with a second URI is refused', async () => {
   };
   expect(await sign('web', 'db')).toContain('invalid number of URIs: 2');
   expect(await sign('web')).toContain('BEGIN CERTIFICATE');
+});
+
+test('a transaction cannot register a proxy for a service that the token may not write', async () => {
+  await manage(agent, 'PUT', '/v1/catalog/register', { Node: 'n3', Address: '192.0.2.3' });
+  const token = await tokenWith('service_prefix "web" { policy = "write" }');
+  // The HTTP endpoint ignores the proxy fields, so only an RPC can carry them.
+  const register = (DestinationServiceName: string): Promise<string> => {
+    const Service = {
+      Kind: 'connect-proxy',
+      ID: 'p',
+      Service: 'web-proxy',
+      Port: 1n,
+      Proxy: { DestinationServiceName },
+    };
+    return rpc('Txn.Apply', { Token: token, Ops: [{ Service: { Verb: 'set', Node: 'n3', Service } }] });
+  };
+  expect(await register('db')).toContain('Permission denied');
+  expect(await register('web')).toContain('web-proxy');
+});
+
+test('reading the CA configuration needs operator:write', async () => {
+  const status = async (rules: string): Promise<number> =>
+    (await agent.get('/v1/connect/ca/configuration', await tokenWith(rules))).status;
+  expect([await status('operator = "read"'), await status('operator = "write"')]).toEqual([403, 200]);
 });
 
 test('malformed transaction operations do not stop the server', async () => {

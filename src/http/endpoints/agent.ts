@@ -203,7 +203,7 @@ function listServices(request: ApiRequest, authorizer: Authorizer | null, all: L
   const passes = refusing(() => (filter === '' ? always : compileFilter(filter, nodeServiceFilterFields)));
   const isSeen = (service: NodeService): boolean =>
     authorizer === null || authorizer.may('service:read', service.Service);
-  return jsonBody(localServices.bodyOf(all, request, (service) => refusing(() => passes(service)) && isSeen(service)));
+  return jsonBody(localServices.bodyOf(all, request, (service) => isSeen(service) && refusing(() => passes(service))));
 }
 
 function listChecks(request: ApiRequest, authorizer: Authorizer | null, all: LocalRecords<HealthCheck>): Later {
