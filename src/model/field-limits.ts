@@ -6,18 +6,23 @@
 /** The prefix of every message from this file. */
 export const fieldLimitExceeded = 'Field limit exceeded';
 
-/** A name, ID, address or map key in a stored record, in bytes. DNS names have at most 255. */
-const storedNameBytesMax = 4096;
-/** The same in a definition. It is lower because the agent derives longer names, such as `service:ID:1`. */
-const definedNameBytesMax = 2048;
+/** The limits that differ between stored records and definitions. */
+interface Limits {
+  /** A name, ID, address or map key, in bytes. DNS names have at most 255. */
+  readonly nameBytesMax: number;
+  /** The checks in one registration. */
+  readonly checksMax: number;
+}
+
+const storedLimits: Limits = { nameBytesMax: 4096, checksMax: 512 };
+/** The agent derives longer names, such as `service:ID:1`, and each check costs it a file and a timer. */
+const definedLimits: Limits = { nameBytesMax: 2048, checksMax: 128 };
 /** A description, URL, expression or key, in bytes. */
 const textBytesMax = 64 * 1024;
 /** All tags of a service together, in bytes. Traefik rules need some kilobytes, and every check repeats the tags. */
 const tagsBytesMax = 128 * 1024;
 /** The elements of a list or the entries of a map. */
 const elementsMax = 4096;
-/** The checks in one registration. Each costs the agent a file and a timer. */
-const checksMax = 512;
 
 const lowerCaseSet = (names: string): ReadonlySet<string> => new Set(names.toLowerCase().split(' '));
 
@@ -34,19 +39,19 @@ const nonStoringOperation = /^(?:delete|destroy|get|check)/;
 
 /** @returns the first field of a write request that exceeds its limit, as an error message, or null. */
 export function storedFieldProblem(request: object): string | null {
-  return problemIn(request, { path: '', field: '', nameBytesMax: storedNameBytesMax });
+  return problemIn(request, { path: '', field: '', limits: storedLimits });
 }
 
 /** {@link storedFieldProblem} for a service or check definition. */
 export function definedFieldProblem(definition: object): string | null {
-  return problemIn(definition, { path: '', field: '', nameBytesMax: definedNameBytesMax });
+  return problemIn(definition, { path: '', field: '', limits: definedLimits });
 }
 
 interface Position {
   readonly path: string;
   /** The name of the innermost field, in lower case. */
   readonly field: string;
-  readonly nameBytesMax: number;
+  readonly limits: Limits;
   readonly isMapValue?: boolean;
 }
 
@@ -58,7 +63,7 @@ function problemIn(value: unknown, at: Position): string | null {
     return excess(
       at.path,
       Buffer.byteLength(value),
-      textFields.has(at.field) ? textBytesMax : at.nameBytesMax,
+      textFields.has(at.field) ? textBytesMax : at.limits.nameBytesMax,
       'bytes',
     );
   }
@@ -67,7 +72,7 @@ function problemIn(value: unknown, at: Position): string | null {
 }
 
 function listProblem(list: readonly unknown[], at: Position): string | null {
-  const tooMany = excess(at.path, list.length, at.field === 'checks' ? checksMax : elementsMax, 'elements');
+  const tooMany = excess(at.path, list.length, at.field === 'checks' ? at.limits.checksMax : elementsMax, 'elements');
   if (tooMany !== null) return tooMany;
   if (tagFields.has(at.field)) return excess(at.path, Buffer.byteLength(list.join('')), tagsBytesMax, 'bytes');
   for (const element of list) {
@@ -87,9 +92,10 @@ function objectProblem(object: Readonly<Record<string, unknown>>, at: Position):
   for (const key of keys) {
     const inner: Position = isMap
       ? { ...at, isMapValue: true }
-      : { path: at.path === '' ? key : `${at.path}.${key}`, field: key.toLowerCase(), nameBytesMax: at.nameBytesMax };
+      : { path: at.path === '' ? key : `${at.path}.${key}`, field: key.toLowerCase(), limits: at.limits };
     const problem =
-      excess(`a key of ${at.path}`, Buffer.byteLength(key), at.nameBytesMax, 'bytes') ?? problemIn(object[key], inner);
+      excess(`a key of ${at.path}`, Buffer.byteLength(key), at.limits.nameBytesMax, 'bytes') ??
+      problemIn(object[key], inner);
     if (problem !== null) return problem;
   }
   return null;

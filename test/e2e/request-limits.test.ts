@@ -52,7 +52,7 @@ function putChunked(target: TestAgent, path: string, body: string): Promise<() =
 }
 
 function call(target: TestAgent, method: string, request: Record<string, MsgpackValue>): Promise<() => string> {
-  const head = encodeMsgpack({ ServiceMethod: method, Seq: 1 });
+  const head = encodeMsgpack({ ServiceMethod: method, Seq: 1n });
   return send(
     target.ports.server,
     Uint8Array.of(selectors.rpc),
@@ -136,6 +136,11 @@ describe('a stored field', () => {
       'connect.sidecarService.name',
       '/v1/agent/service/register',
       { Name: 'web', Connect: { SidecarService: { Name: name } } },
+    ],
+    [
+      'checks',
+      '/v1/agent/service/register',
+      { Name: 'web', Checks: Array.from({ length: 129 }, () => ({ TTL: '1h' })) },
     ],
     ['name', '/v1/agent/check/register', { Name: name, TTL: '1h' }],
     ['notes', `/v1/agent/maintenance?enable=true&reason=${'r'.repeat(65 * kib)}`, ''],
