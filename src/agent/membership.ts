@@ -20,6 +20,7 @@ import {
   type UserEventMessage,
   wanMergeProblem,
   wanName,
+  SerfError,
 } from '../gossip/index.ts';
 import {
   type Coordinate,
@@ -27,6 +28,7 @@ import {
   type KeyringResponse,
   type Member,
   memberStatus,
+  CallError,
 } from '../model/index.ts';
 import type { Clock, Logger, Timer } from '../ports/index.ts';
 import type { KeyringOperation } from '../server/index.ts';
@@ -211,7 +213,12 @@ export class Membership {
 
   /** Sends a message to every agent of the datacenter, this one included. @throws SerfError when it is too long. */
   broadcast(name: string, payload: Uint8Array): void {
-    this.lan.userEvent(name, payload, false);
+    try {
+      this.lan.userEvent(name, payload, false);
+    } catch (error) {
+      // An event that is too long once encoded is the caller's mistake, not an internal error.
+      throw error instanceof SerfError ? new CallError(error.message, { cause: error }) : error;
+    }
   }
 
   /** Says goodbye, in the WAN first: who is still in the LAN is a member of the datacenter. */
