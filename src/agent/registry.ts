@@ -13,6 +13,7 @@ import {
   checkTypeOf,
   type CheckStatus,
   checkStatuses,
+  definedFieldProblem,
   emptyCheckDefinition,
   type HealthCheck,
   nodeMaintenanceCheckId,
@@ -404,6 +405,8 @@ export class Registry {
       readonly authorizer: Authorizer | null;
     },
   ): Promise<void> {
+    const oversized = definedFieldProblem({ notes: about.notes });
+    if (oversized !== null) throw new AgentRequestError(400, oversized);
     const check: HealthCheck = {
       Node: this.#options.nodeName,
       CheckID: id,

@@ -11,7 +11,7 @@ const largeBytesMax = 4 * mib;
 /** For bodies with a few short fields, in bytes. The longest such field is a bearer token of 64 KiB. */
 const smallBytesMax = 128 * kib;
 /** Array elements and object members in one JSON body. Decoding costs memory and CPU time for each of them. */
-export const jsonElementsMax = 32_768;
+export const jsonElementsMax = 16_384;
 /** For all bodies that are still arriving, in bytes. */
 const unfinishedBytesMin = 32 * mib;
 /** The budget for unfinished bodies holds at least this many values or transactions of the configured size. */

@@ -96,7 +96,7 @@ describe('the number of elements', () => {
 
   test('is limited over HTTP', async () => {
     const response = await agent.put('/v1/catalog/register', registration);
-    expect([response.status, response.text]).toEqual([413, 'Request body has too many JSON elements, max: 32768']);
+    expect([response.status, response.text]).toEqual([413, 'Request body has too many JSON elements, max: 16384']);
   });
 
   test('is limited over RPC', async () => {
@@ -185,4 +185,17 @@ test('clients that do not read large responses are disconnected', async () => {
   }
   await waitUntil('the warning', () => agent.log.includes('client that does not read its response'));
   expect((await agent.get('/v1/kv/big/?recurse')).json).toHaveLength(21);
+});
+
+test('an event that only exceeds its limit after encoding is not logged as a defect', async () => {
+  const response = await agent.put('/v1/event/fire/deploy', 'x'.repeat(380));
+  expect(response.text).toContain('limit of 512 bytes after encoding');
+  await waitUntil('the log entry', () => agent.log.includes('after encoding'));
+  expect(agent.log).not.toMatch(/defect.*after encoding/);
+});
+
+test('an integer above 2^53 in a config entry is a client error', async () => {
+  const body = '{"Kind":"ingress-gateway","Name":"a","Listeners":[{"Port":9223372036854775807}]}';
+  const response = await agent.put('/v1/config', body);
+  expect([response.status, response.text]).toEqual([400, expect.stringContaining("cannot parse 'Listeners[0].Port'")]);
 });
