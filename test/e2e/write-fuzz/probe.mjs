@@ -13,6 +13,8 @@ const sampleIntervalMs = 20;
 const reportedStallMs = 50;
 /** `host:port` pairs and socket paths. */
 const allowed = new Set(JSON.parse(process.env.FUZZ_ALLOWED_TARGETS ?? '[]'));
+/** The lock of the data directory is a Unix socket in it. */
+const dataDir = process.env.FUZZ_DATA_DIR;
 
 function mainThreadCpuClock() {
   if (process.platform === 'linux') {
@@ -42,7 +44,7 @@ function guard(prototype, method, targetOf) {
   const original = prototype[method];
   prototype[method] = function (...args) {
     const target = targetOf(args);
-    if (target !== undefined && !allowed.has(target)) {
+    if (target !== undefined && !allowed.has(target) && !target.startsWith(`${dataDir}/`)) {
       writeSync(2, `\nPROBE forbidden target ${target}\n`);
       process.exit(1);
     }

@@ -21,6 +21,8 @@ export function excerpt(text: string): string {
 export class Report {
   readonly failures: string[] = [];
   readonly counts = new Map<string, { sent: number; accepted: number }>();
+  /** The latest error response of each route. It explains a route without accepted inputs. */
+  readonly refusals = new Map<string, string>();
   longestStallMs = 0;
   inputs = 0;
   /** Describes the position in the run, for failure messages. */
@@ -58,7 +60,8 @@ export class Report {
     const rows = [...this.counts].toSorted(([a], [b]) => a.localeCompare(b));
     const percent = (share: number): string => `${Math.round(100 * share)}%`.padStart(4);
     const lines = rows.map(
-      ([route, { sent, accepted }]) => `${percent(accepted / sent)} of ${String(sent).padStart(7)}  ${route}`,
+      ([route, { sent, accepted }]) =>
+        `${percent(accepted / sent)} of ${String(sent).padStart(7)}  ${route}${accepted === 0 ? ` (${this.refusals.get(route)})` : ''}`,
     );
     return [
       'Accepted inputs:',

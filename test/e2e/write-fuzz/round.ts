@@ -56,6 +56,7 @@ async function createAgent(engine: MockEngine, { client, targets }: RoundParts):
     },
   });
   const ownAddresses = Object.values(agent.ports).map((port) => `${loopback}:${port}`);
+  env['FUZZ_DATA_DIR'] = agent.dataDir;
   env['FUZZ_ALLOWED_TARGETS'] = JSON.stringify([
     ...targets.addresses,
     ...ownAddresses,
@@ -86,6 +87,7 @@ class Round {
     try {
       await this.#start();
       await this.#prepare();
+      await this.#requireSettledChecks();
       const fixtures = { targets, credentials, archive: (await client.require('GET', '/v1/snapshot')).bytes };
       const create = (at: number) =>
         new Worker(new Context(random.fork(), at, fixtures), { client, report, engine: this.#engine });
@@ -95,7 +97,6 @@ class Round {
         await this.#send(Math.min(left, inputsPerSnapshot));
         states.push(await captureState(client));
       }
-      await this.#requireSettledChecks();
       await this.#verify(states);
     } catch (error) {
       this.#examineLog();
@@ -142,7 +143,8 @@ class Round {
     });
     await client.require('PUT', '/v1/config', { Kind: 'proxy-defaults', Name: 'global', Config: { protocol: 'http' } });
     for (const behaviour of allBehaviours) {
-      const HTTP = `http://${targets.address(behaviour)}/`;
+      // The first TLS connection loads the root certificates. This happens here, so that no input is blamed for it.
+      const HTTP = `${behaviour === 'garbage' ? 'https' : 'http'}://${targets.address(behaviour)}/`;
       await client.require('PUT', '/v1/agent/check/register', {
         Name: `target-${behaviour}`,
         HTTP,

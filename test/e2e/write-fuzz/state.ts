@@ -7,10 +7,10 @@ import { excerpt } from './report.ts';
 export const ownNode = 'fuzzed-agent';
 
 /**
- * The snapshot records that change without a request: the header, coordinates (written in batches) and the indexes of
- * tables, which include the node of the agent.
+ * The snapshot records that change without a request: the header, coordinates (6, written in batches), and the indexes
+ * of tables (16) and the federation state (30), which both depend on the node of the agent.
  */
-const volatileRecord = /^(?:header|6|16) /;
+const volatileRecord = /^(?:header|6|16|30) /;
 
 /** These are read as well, because a comparison of snapshots alone would miss what snapshots leave out. */
 const listPaths = [

@@ -90,7 +90,7 @@ const repeatedUnits = [
 ];
 /** Around the limits of names, texts, tags and bodies, in characters. */
 const hugeLengths = [2000, 2048, 4096, 4097, 16_000, 65_000, 130_000, 500_000, 1_100_000];
-const hugeCounts = [65, 128, 300, 512, 1025, 4096, 4097, 30_000];
+const hugeCounts = [65, 128, 300, 512, 1025, 4096, 4097, 16_000, 30_000];
 /** A repeated element must not make the fuzzer itself slow, in characters of JSON. */
 const repeatedLengthMax = 1_200_000;
 const oddNumbers = raw(

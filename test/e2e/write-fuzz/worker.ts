@@ -57,6 +57,7 @@ export class Worker {
     this.#record(`${request.method} ${request.path} ${typeof request.body === 'string' ? request.body : ''}`);
     const response = await this.#send(request);
     this.#report.count(route.name, response.status === 200);
+    if (response.status !== 200) this.#report.refusals.set(route.name, excerpt(response.text.slice(0, 150)));
     if (response.status !== 200 || input.accepted === undefined) return;
     const fields = response.text.startsWith('{') ? (JSON.parse(response.text) as Record<string, string>) : {};
     const { http = [], dns = [], resolvesTo } = input.accepted(fields) ?? {};
