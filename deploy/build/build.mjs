@@ -39,7 +39,7 @@ function asciiOnly(source) {
  * Needed late or never by most agents, and a twentieth of a start: modules of Node, and a package that becomes a part of
  * its own. They are loaded when something of theirs is first used.
  */
-const lateModules = /^node:(https|tls|zlib)$/;
+const lateModules = /^node:(http2|https|tls|zlib)$/;
 const latePackage = 'yaml';
 /** A module that inherits from whatever the expression will give. */
 const asNeeded = (expression) =>

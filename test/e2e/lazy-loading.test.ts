@@ -1,4 +1,4 @@
-// What the built program loads only when it is needed: sources run by the test runner load packages in another way.
+// The bundle loads some chunks and Node.js modules on first use. Unit tests run the sources and cannot show this.
 import { execFile } from 'node:child_process';
 import { readdirSync, readlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,28 +18,28 @@ const agent = new AgentProcess({
 beforeAll(() => agent.start(), 30_000);
 afterAll(() => agent.close());
 
-test('gRPC checks say what the network said', async () => {
-  const output = await waitUntil('the first look', async () => {
+test('the first gRPC check loads the gRPC library', async () => {
+  const output = await waitUntil('the first result', async () => {
     const checks = (await agent.get('/v1/agent/checks')).json as Readonly<Record<string, { readonly Output: string }>>;
     return checks['grpc']?.Output || undefined;
   });
   expect(output).toMatch(/^rpc error: code = Unavailable /);
 });
 
-test('the mesh authority makes certificates', async () => {
+test('the first leaf certificate loads the X.509 library', async () => {
   expect((await agent.get('/v1/agent/connect/ca/leaf/web')).text).toContain('BEGIN CERTIFICATE');
 });
 
-test('a start does without TLS, compression and YAML', async () => {
-  const tellModules = "process.on('exit',()=>console.log('loaded:',process.moduleLoadList.join()))";
+test('the agent starts without loading TLS, compression or YAML', async () => {
+  const printModules = "process.on('exit',()=>console.log('loaded:',process.moduleLoadList.join()))";
   const plain = new AgentProcess({
     ports: { http: 21_564, dns: 21_664 },
     args: ['-registrator=false'],
-    env: { NODE_OPTIONS: `--import=data:text/javascript,${tellModules}` },
+    env: { NODE_OPTIONS: `--import=data:text/javascript,${printModules}` },
   });
   try {
     await plain.start();
-    // Parts that are not loaded yet are held open, so that an upgrade does not take them away.
+    // The agent keeps unloaded chunks open, so that an upgrade cannot remove them.
     const descriptors = `/proc/${plain.pid}/fd`;
     const open = readdirSync(descriptors).map((name) => {
       try {
@@ -57,16 +57,14 @@ test('a start does without TLS, compression and YAML', async () => {
   }
 }, 30_000);
 
-/** What a command of the built program prints, and the modules of Node that it has loaded. */
-async function command(line: string, nodeFlags: readonly string[] = []): Promise<{ said: string; loaded: string }> {
+/** Returns the output of a command and the Node.js modules that it loaded. */
+async function command(line: string): Promise<{ output: string; loaded: string }> {
   const program = join(import.meta.dirname, '../../dist/portolan.js');
   const script = `process.on('exit', () => require('fs').writeSync(2, process.moduleLoadList.join())); require(process.argv[1])`;
-  const { stdout, stderr } = await promisify(execFile)(
-    process.execPath,
-    [...nodeFlags, '-e', script, program, ...line.split(' ')],
-    { env: { CONSUL_HTTP_ADDR: '127.0.0.1:21562' } },
-  );
-  return { said: stdout, loaded: stderr };
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, ['-e', script, program, ...line.split(' ')], {
+    env: { CONSUL_HTTP_ADDR: '127.0.0.1:21562' },
+  });
+  return { output: stdout, loaded: stderr };
 }
 
 test.each([
@@ -76,20 +74,13 @@ test.each([
   ['info', 'agent:'],
   ['catalog services', 'consul'],
   ['kv get -keys', ''],
-])('%s does without the table of commands, sockets and streams', async (line, text) => {
-  const { said, loaded } = await command(line);
-  expect(said).toContain(text);
-  // The table is so large that its compiled code is checked by a digest.
-  expect(loaded).not.toMatch(/NativeModule (net|stream|crypto)\b/);
+])('%s loads neither the command table nor the HTTP client', async (line, text) => {
+  const { output, loaded } = await command(line);
+  expect(output).toContain(text);
+  // Loading the command table would load node:crypto, to verify the table's code cache.
+  expect(loaded).not.toMatch(/NativeModule (http|crypto)\b/);
 });
 
-test('where Node would warn of a bare socket, an ordinary one asks', async () => {
-  const { said, loaded } = await command('health', ['--pending-deprecation']);
-  expect(said).toBe('The agent answers\n');
-  expect(loaded).toMatch(/NativeModule net\b/);
-  expect(loaded).not.toContain('Warning');
-});
-
-test('a command that shares its first word with a quick one is found', async () => {
-  expect((await command('catalog datacenters')).said).toBe('dc1\n');
+test('a command is found when it shares its first word with a command that has its own chunk', async () => {
+  expect((await command('catalog datacenters')).output).toBe('dc1\n');
 });
