@@ -1,7 +1,7 @@
 // HTTP, TCP, UDP, HTTP/2 and gRPC checks against servers of this process, on loopback.
-import { execFileSync } from 'node:child_process';
+import { generateKeyPairSync } from 'node:crypto';
 import { createSocket } from 'node:dgram';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer as createHttpServer, type IncomingMessage, type RequestListener } from 'node:http';
 import { createSecureServer, createServer as createHttp2Server } from 'node:http2';
 import { createServer as createHttpsServer } from 'node:https';
@@ -11,6 +11,7 @@ import { join } from 'node:path';
 import { createServer as createTlsServer } from 'node:tls';
 import { gzipSync } from 'node:zlib';
 import * as grpc from '@grpc/grpc-js';
+import { makeCertificate } from '../../../src/codec/index.ts';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { systemRoots } from '../../../src/node/system-roots.ts';
 import { dialErrorText, splitHostPort } from '../../../src/checks/dial-error.ts';
@@ -225,7 +226,7 @@ describe('an HTTP check', () => {
   });
 
   test('verifies certificates: unknown authority, skipped, own CA, other name', async () => {
-    const { cert, key, path } = selfSigned('DNS:named.example');
+    const { cert, key, path } = await selfSigned('DNS:named.example');
     const port = await listen(createHttpsServer({ cert, key }, (_request, response) => response.end('safe')));
     const url = `https://127.0.0.1:${port}/`;
     const output = async (more: Partial<HttpCheckOptions>): Promise<string> => (await once(http(url, more))).output;
@@ -242,7 +243,7 @@ describe('an HTTP check', () => {
 
   test('a server that speaks nothing newer than TLS 1.1 is found where nothing is verified', async () => {
     const old = { minVersion: 'TLSv1.1', maxVersion: 'TLSv1.1', ciphers: 'DEFAULT:@SECLEVEL=0' } as const;
-    const { cert, key } = selfSigned('DNS:named.example');
+    const { cert, key } = await selfSigned('DNS:named.example');
     const port = await listen(createHttpsServer({ cert, key, ...old }, (_request, response) => response.end('old')));
     expect((await once(http(`https://127.0.0.1:${port}/`, { skipVerify: true }))).status).toBe('passing');
   });
@@ -277,7 +278,7 @@ describe('a TCP check', () => {
   });
 
   test('with TLS wants a certificate that it can trust', async () => {
-    const { cert, key } = selfSigned('DNS:named.example');
+    const { cert, key } = await selfSigned('DNS:named.example');
     const target = `127.0.0.1:${await listen(createTlsServer({ cert, key }))}`;
     const status = async (port: string, secure: Parameters<typeof tcpRunner>[0]['secure']): Promise<string> =>
       (await once(tcpRunner({ target: port, timeoutMs: 500, clock, ...(secure && { secure }) }))).output;
@@ -353,7 +354,7 @@ describe('an HTTP/2 ping', () => {
     const passing = { status: 'passing', output: 'HTTP2 ping was successful' };
     expect(await once(ping(`127.0.0.1:${port}`))).toEqual(passing);
     expect(await once(ping(`:${port}`))).toEqual(passing);
-    const { cert, key } = selfSigned('DNS:named.example');
+    const { cert, key } = await selfSigned('DNS:named.example');
     const secure = `127.0.0.1:${await listen(createSecureServer({ cert, key }))}`;
     expect(await once(ping(secure, { useTls: true, tls: { ca: cert }, serverName: 'named.example' }))).toEqual(passing);
     expect(await once(ping(secure, { useTls: true, skipVerify: true }))).toEqual(passing);
@@ -374,15 +375,26 @@ describe('an HTTP/2 ping', () => {
   });
 });
 
-/** A certificate of its own authority, as PEM and as a file. */
-function selfSigned(subjectAltName: string): { readonly cert: Buffer; readonly key: Buffer; readonly path: string } {
+/** Creates a self-signed certificate for `DNS:name` or `IP:address`, as PEM and as a file. */
+async function selfSigned(subjectAltName: string) {
   const dir = mkdtempSync(join(tmpdir(), 'portolan-tls-'));
   cleanups.push(() => rmSync(dir, { recursive: true }));
-  const [path, keyPath] = [join(dir, 'cert.pem'), join(dir, 'key.pem')];
-  const subject = ['-days', '2', '-subj', '/CN=named.example', '-addext', `subjectAltName=${subjectAltName}`];
-  const newKey = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-keyout', keyPath];
-  execFileSync('openssl', ['req', '-x509', ...newKey, ...subject, '-out', path], { stdio: 'ignore' });
-  return { cert: readFileSync(path), key: readFileSync(keyPath), path };
+  const [kind, name = ''] = subjectAltName.split(':');
+  const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  const hourMs = 3_600_000;
+  const cert = await makeCertificate({
+    commonName: 'named.example',
+    ...(kind === 'IP' ? { ipAddresses: [name] } : { dnsNames: [name] }),
+    serial: 1n,
+    notBeforeMs: Date.now() - hourMs,
+    notAfterMs: Date.now() + hourMs,
+    publicKey,
+    signingKey: privateKey,
+    isAuthority: true,
+  });
+  const path = join(dir, 'cert.pem');
+  writeFileSync(path, cert);
+  return { cert: Buffer.from(cert), key: Buffer.from(privateKey.export({ type: 'sec1', format: 'pem' })), path };
 }
 
 describe('a gRPC check', () => {
@@ -457,7 +469,7 @@ describe('a gRPC check', () => {
       ['IP:127.0.0.1', 'passing'],
       ['DNS:localhost', 'critical'],
     ] as const) {
-      const { cert, key } = selfSigned(names);
+      const { cert, key } = await selfSigned(names);
       const credentials = grpc.ServerCredentials.createSsl(null, [{ cert_chain: cert, private_key: key }]);
       const at = `127.0.0.1:${await serveHealth({ '': 1 }, credentials)}`;
       expect((await once(runner(at, 10_000, { useTls: true, tls: { ca: cert } }))).status).toBe(status);
