@@ -1,6 +1,6 @@
 // Recorded HTTP conversations of the real program, replayed against dist/portolan.js: every header, status and body.
 import { spawn } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -14,6 +14,9 @@ const scenarios = readdirSync(join(fixtures, 'http')).map((file) => file.replace
 /** Longest run of all scenarios together (ms); they wait for real checks and timeouts. */
 const replayTimeoutMs = 600_000;
 
+/** Each group of scenarios has its own agents and mostly waits. */
+const concurrentGroups = 3;
+
 let directory: string;
 /** What the runner says about each failed scenario. */
 const failures = new Map<string, string>();
@@ -22,6 +25,8 @@ let summary = '';
 beforeAll(async () => {
   if (!existsSync(binary)) throw new Error(`${binary} is missing: run "npm run build" first`);
   directory = mkdtempSync(join(tmpdir(), 'portolan-golden-'));
+  cpSync(join(fixtures, 'http'), join(directory, 'http'), { recursive: true });
+  expectChunkedValuesToBeLimited(join(directory, 'http/size-limits.json'));
   const output = await replay();
   for (const block of output.split(/^(?=FAIL )/m)) {
     const name = /^FAIL (\S+)/.exec(block)?.[1];
@@ -30,6 +35,20 @@ beforeAll(async () => {
   summary = output.trim().split('\n').at(-1) ?? '';
 }, replayTimeoutMs);
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+/** Consul 1.8.7 stores a chunked value of any size (CVE-2025-11374). Portolan refuses it, as later versions do. */
+function expectChunkedValuesToBeLimited(file: string): void {
+  const scenario = JSON.parse(readFileSync(file, 'utf8'));
+  const [write, listing] = scenario.steps.slice(-2);
+  expect(write.request).toMatchObject({ path: '/v1/kv/limits/chunked', chunked: true });
+  write.expect = {
+    status: 413,
+    headers: { 'Content-Type': 'text/plain; charset=utf-8', Vary: 'Accept-Encoding' },
+    text: 'Request body too large, max size: 100 bytes. See https://www.consul.io/docs/agent/options.html#kv_max_value_size.',
+  };
+  listing.expect.json = ['limits/a', 'limits/b'];
+  writeFileSync(file, JSON.stringify(scenario));
+}
 
 function replay(): Promise<string> {
   return new Promise((done, fail) => {
@@ -41,7 +60,9 @@ function replay(): Promise<string> {
         `${process.execPath} ${binary}`,
         '--logs',
         join(directory, 'logs'),
-        join(fixtures, 'http'),
+        '--jobs',
+        String(concurrentGroups),
+        join(directory, 'http'),
       ],
       { stdio: ['ignore', 'pipe', 'inherit'] },
     );
