@@ -463,6 +463,7 @@ describe('the registry', () => {
     await backend.register({
       id: 'h:c:80',
       name: 'web',
+      meta: { 'portolan-engine': 'e', 'portolan-container': 'c', 'portolan-port': '80/tcp' },
       checks: [{ id: 'd', dockerContainerId: 'c', scriptArgs: ['true'], intervalMs: 10_000 }],
     });
     const next = build(clock, files);
@@ -497,6 +498,7 @@ describe('the registry', () => {
     await backend.setCheckStatus('t', 'passing', 'healthy');
     expect((await backend.list()).get('h:c:80')).toEqual({
       id: 'h:c:80',
+      isFromFile: false,
       name: 'web',
       address: '',
       port: 80,
