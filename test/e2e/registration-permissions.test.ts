@@ -135,3 +135,15 @@ test.each([
     expect((await agent.get('/v1/agent/services', managementToken)).text).not.toContain('scripted');
   }
 });
+
+test('a rule that denies sessions of a node also covers a session that spells the node differently', async () => {
+  const { secret } = await createToken(
+    agent,
+    'session_prefix "" { policy = "write" }\nsession "ext" { policy = "deny" }',
+  );
+  const created = await agent.put('/v1/session/create', { Node: 'EXT', NodeChecks: [] }, managementToken);
+  for (const verb of ['renew', 'destroy']) {
+    const response = await agent.put(`/v1/session/${verb}/${(created.json as { ID: string }).ID}`, '', secret);
+    expect(response.status, verb).toBe(403);
+  }
+});

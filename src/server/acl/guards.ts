@@ -185,7 +185,7 @@ export const guards: Guards = {
       if (Op === 'create') return mayWriteOnNode(caller, 'session:write', Session.Node ?? '');
       const found = Session.ID ? store.session(Session.ID).result : null;
       // There is nothing to keep from anybody.
-      return found === null || authorizer.may('session:write', found[0].Node);
+      return found === null || authorizer.mayIgnoringCase('session:write', found[0].Node);
     },
   },
   'Session.Get': { narrow: narrowSessions },
@@ -195,7 +195,7 @@ export const guards: Guards = {
     allows: ({ authorizer, store }, request) => {
       const id = request.SessionID || request.Session || '';
       const found = id === '' ? null : store.session(id).result;
-      return found === null || authorizer.may('session:write', found[0].Node);
+      return found === null || authorizer.mayIgnoringCase('session:write', found[0].Node);
     },
   },
   'Txn.Apply': {
@@ -474,7 +474,7 @@ function mayTxnOp({ authorizer, store }: Caller, op: TxnOp): boolean {
   if (op.Node ?? op.Service ?? op.Check) return true;
   if (op.Session) {
     const found = op.Session.Session.ID ? store.session(op.Session.Session.ID).result : null;
-    return authorizer.may('session:write', found?.[0].Node ?? op.Session.Session.Node ?? '');
+    return authorizer.mayIgnoringCase('session:write', found?.[0].Node ?? op.Session.Session.Node ?? '');
   }
   // The state store applies an intention without the endpoint's validation, and a create can replace one by its ID.
   return !op.Intention || authorizer.may('intention:write', '*');
