@@ -188,7 +188,7 @@ test('clients that do not read large responses are disconnected', async () => {
 });
 
 test('an event that only exceeds its limit after encoding is not logged as a defect', async () => {
-  const response = await agent.put('/v1/event/fire/deploy', 'x'.repeat(380));
+  const response = await agent.put('/v1/event/fire/deploy', 'x'.repeat(415));
   expect(response.text).toContain('limit of 512 bytes after encoding');
   await waitUntil('the log entry', () => agent.log.includes('after encoding'));
   expect(agent.log).not.toMatch(/defect.*after encoding/);

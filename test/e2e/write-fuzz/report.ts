@@ -21,7 +21,7 @@ export function excerpt(text: string): string {
 export class Report {
   readonly failures: string[] = [];
   readonly counts = new Map<string, { sent: number; accepted: number }>();
-  /** The latest error response of each route. It explains a route without accepted inputs. */
+  /** The latest error response of each route. It explains a route with few accepted inputs. */
   readonly refusals = new Map<string, string>();
   longestStallMs = 0;
   inputs = 0;
@@ -61,7 +61,7 @@ export class Report {
     const percent = (share: number): string => `${Math.round(100 * share)}%`.padStart(4);
     const lines = rows.map(
       ([route, { sent, accepted }]) =>
-        `${percent(accepted / sent)} of ${String(sent).padStart(7)}  ${route}${accepted === 0 ? ` (${this.refusals.get(route)})` : ''}`,
+        `${percent(accepted / sent)} of ${String(sent).padStart(7)}  ${route}${accepted < sent / 4 ? ` (${this.refusals.get(route)})` : ''}`,
     );
     return [
       'Accepted inputs:',
