@@ -13,6 +13,8 @@ const skewSecondsDefault = 60;
 
 /** Shorter RSA keys can be broken (RFC 7518 §3.3). */
 const rsaBitsMin = 2048;
+/** Parsing a key takes about half a millisecond, and a login may try every key. Providers use a few. */
+const publicKeysMax = 64;
 
 /** Where public keys come from. `ca`: PEM of the authorities of that server, "" for the system's. */
 export type KeyOrigin =
@@ -87,6 +89,9 @@ export function readJwtSettings(config: Readonly<Record<string, unknown>> | null
     skewSeconds: reader.leeway('ClockSkewLeeway', skewSecondsDefault),
   };
   reader.finish();
+  if (pems.length > publicKeysMax) {
+    throw invalidMethod(`'JWTValidationPubKeys' has ${pems.length} keys, max: ${publicKeysMax}`);
+  }
   const { jwksUrl, jwksCa, oidcUrl, oidcCa, ...rest } = settings;
   if ([pems.length > 0, jwksUrl !== '', oidcUrl !== ''].filter(Boolean).length !== 1) {
     throw invalidMethod(
