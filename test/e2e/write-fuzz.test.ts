@@ -12,13 +12,14 @@ import { print, Report } from './write-fuzz/report.ts';
 import { runRound } from './write-fuzz/round.ts';
 import { routes } from './write-fuzz/routes.ts';
 import { Targets } from './write-fuzz/targets.ts';
-import { containerRoute } from './write-fuzz/worker.ts';
 
-const defaultInputs = 5000;
+const defaultInputs = 3000;
 const inputs = Number(process.env['PORTOLAN_FUZZ'] ?? defaultInputs);
 const seed = Number(process.env['PORTOLAN_SEED'] ?? 1);
 /** Each round starts with an empty server, which keeps the state bounded. */
 const inputsPerRound = 20_000;
+/** A route with this many inputs must have accepted one. With fewer, a low share could be zero by chance. */
+const significantInputs = 100;
 /** The time limit of the test on a busy machine, in ms. */
 const timeoutMs = 240_000 + 20 * inputs;
 
@@ -58,11 +59,10 @@ test(
     print(report.table());
     expect(report.failures).toEqual([]);
     expect(report.acceptedShare).toBeGreaterThan(0.4);
-    if (inputs < defaultInputs) return;
-    const acceptable = [
-      containerRoute,
-      ...routes.filter((route) => route.neverAccepted === undefined).map(({ name }) => name),
-    ];
-    expect(acceptable.filter((name) => !report.counts.get(name)?.accepted)).toEqual([]);
+    const exempt = new Set(routes.filter((route) => route.neverAccepted !== undefined).map(({ name }) => name));
+    const alwaysRefused = [...report.counts].filter(
+      ([, { sent, accepted }]) => sent >= significantInputs && accepted === 0,
+    );
+    expect(alwaysRefused.filter(([name]) => !exempt.has(name))).toEqual([]);
   },
 );

@@ -112,7 +112,7 @@ export const aclRoutes: readonly Route[] = [
     ...c.some({ DisplayName: 'name', MaxTokenTTL: '2h', TokenLocality: 'local' }),
   })),
   ...objectRoutes('binding-rule', 'ID', (c, id) => ({
-    ...(id === '' ? { AuthMethod: c.chance(0.3) ? loginMethod : c.known('auth-method') } : {}),
+    ...(id === '' ? { AuthMethod: c.chance(0.5) ? loginMethod : c.known('auth-method') } : {}),
     BindType: c.pick(['service', 'role', 'node']),
     BindName: c.pick(['name', '${value.name}']),
     ...c.some({ Selector: `value.name ${c.pick(['==', 'matches'])} ${JSON.stringify(c.mostly('a'))}` }),

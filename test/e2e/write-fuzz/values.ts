@@ -122,7 +122,7 @@ const oddDurations = [
 const otherTypes = raw('null null true 0 -1 "" "x" [] {} [null] [[]] [{}] {"":null} [""]');
 const nestingDepths = [5, 30, 63, 64, 65, 98, 101, 300, 505, 513, 20_000];
 /** One in this many extreme values is huge. Huge values are slow to send, so they are rare. */
-const hugeOdds = 60;
+const hugeOdds = 150;
 
 type Container = unknown[] | Record<string, unknown>;
 

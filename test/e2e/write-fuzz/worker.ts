@@ -7,7 +7,7 @@ import { excerpt, type Report } from './report.ts';
 import { routes } from './routes.ts';
 import { isContainer, toJson } from './values.ts';
 
-export const containerRoute = 'container labels';
+const containerRoute = 'container labels';
 /** The share of inputs that are containers. */
 const containerShare = 0.02;
 /** The first read of an accepted input is always made. This share of the others is made, because lists are slow. */
