@@ -135,6 +135,11 @@ async function buildPart(entry, name) {
 
 await mkdir(new URL('dist/parts/', root), { recursive: true });
 const first = await buildPart('src/main.ts', firstPart);
+const packages = bundledPackages(rootPath, [...metafiles, await buildUi(root)]);
+await writeFile(new URL('dist/contents.cdx.json', root), `${JSON.stringify(sbomOf(manifest, packages), null, 2)}\n`);
+await writeFile(new URL('dist/THIRD-PARTY-NOTICES.txt', root), noticesOf(rootPath, packages));
+
+// dist/portolan.js is written last, because its presence marks a complete build.
 // As CommonJS it has the first part in it: to find and load a second file is a twentieth of a quick command. Where somebody
 // has copied it as an ES module, it imports the part. Who installs this file alone is told what belongs to it.
 const firstText = (await readFile(new URL(`dist/parts/${first}`, root), 'utf8')).replace(
@@ -160,7 +165,3 @@ const made = new Set(metafiles.flatMap(({ outputs }) => Object.keys(outputs)));
 for (const name of await readdir(new URL('dist/parts/', root))) {
   if (!made.has(`dist/parts/${name}`)) await rm(new URL(`dist/parts/${name}`, root), { recursive: true });
 }
-
-const packages = bundledPackages(rootPath, [...metafiles, await buildUi(root)]);
-await writeFile(new URL('dist/contents.cdx.json', root), `${JSON.stringify(sbomOf(manifest, packages), null, 2)}\n`);
-await writeFile(new URL('dist/THIRD-PARTY-NOTICES.txt', root), noticesOf(rootPath, packages));
