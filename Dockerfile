@@ -35,7 +35,7 @@ COPY docker/entrypoint.sh /usr/local/bin/portolan-entrypoint
 COPY docker/portolan.sh /usr/local/bin/portolan
 RUN chmod 0755 /usr/local/bin/portolan-entrypoint /usr/local/bin/portolan \
  && mkdir -p /portolan/data /portolan/config && chown 8500:8500 /portolan/data /portolan/config
-# Short runs, from which V8's compiled code stays (src/node/code-cache.ts): starts take half the time. Whatever the runs
+# Short runs, from which V8's compiled code stays (src/platform/runtime/code-cache.ts): starts take half the time. Whatever the runs
 # lack in a build, all works without it.
 RUN { portolan keygen; \
       timeout 5 portolan agent -dev -bind 127.0.0.1 & sleep 3; \

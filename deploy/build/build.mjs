@@ -1,10 +1,10 @@
 // Bundles the program into dist/portolan.js, which is executable, and dist/parts/, from which it loads what it needs:
 // reading and compiling is most of what a start costs. The image needs no node_modules.
+import { execFileSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { existsSync } from 'node:fs';
-import { execFileSync } from 'node:child_process';
 import { build } from 'esbuild';
 import { buildUi } from './build-ui.mjs';
 import { excludeModules } from './excluded-modules.mjs';
@@ -51,10 +51,10 @@ const metafiles = [];
 /** Parts made or in the making: the file name of each once it is written. */
 const parts = new Map();
 
-/** What src/node/load-part.ts runs is a function, so that nothing has to be put around so much text at each start. */
+/** What src/platform/runtime/chunk-loader.ts runs is a function, so that nothing has to be put around so much text at each start. */
 const partBegins = '(function(exports,require,module,__filename,__dirname,portolanLoadPart){';
 const partEnds = '})';
-/** The first part, which brings src/node/load-part.ts for all. */
+/** The first part, which brings src/platform/runtime/chunk-loader.ts for all. */
 const firstPart = 'portolan';
 /**
  * What a source loads by `import()` is a part of its own: a file that is read when it is first needed; the late package,
@@ -79,17 +79,17 @@ const inParts = (part) => ({
       if (!parts.has(name)) parts.set(name, buildPart(entry, name));
       const load =
         part === firstPart
-          ? `require('./src/node/load-part.ts').loadPart(__dirname, '${await parts.get(name)}')`
+          ? `require('./src/platform/runtime/chunk-loader.ts').loadPart(__dirname, '${await parts.get(name)}')`
           : `portolanLoadPart('${await parts.get(name)}')`;
       return { contents: isLate ? asNeeded(load) : `module.exports = ${load};`, resolveDir: rootPath };
     });
   },
 });
 
-/** `agent` for `./agent/index.ts`, `grpc-js` for `@grpc/grpc-js`, `quick-agent` for the file `cli/quick/agent.ts`. */
+/** `agent` for `./agent/index.ts`, `grpc-js` for `@grpc/grpc-js`, `cli-agent` for the file `cli/entry-points/agent.ts`. */
 function partName(path, file) {
   const name = basename(path.replace(/\/index\.ts$/, ''), '.ts');
-  return basename(dirname(file)) === 'quick' ? `quick-${name}` : name;
+  return basename(dirname(file)) === 'entry-points' ? `cli-${name}` : name;
 }
 
 /** Builds the part that begins with the file; gives its name in `dist/parts/`. */

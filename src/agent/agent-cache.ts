@@ -1,3 +1,4 @@
+import { type Clock, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
 /**
  * The agent's cache. Most entries keep themselves fresh: after the first fetch a blocking query stays open for as long
  * as somebody reads the entry, so a read costs no call to a server and is as new as the last write. Two kinds of reads
@@ -19,9 +20,8 @@ import {
   type NamedCaller,
   type QueryOptions,
 } from '../model/index.ts';
-import { type Clock, type Metrics, type Random, sleep, type Timer } from '../ports/index.ts';
 import { type Authorizer, callPermissions } from '../server/index.ts';
-import { isBlocked } from './acl.ts';
+import { isBlocked } from './security/acl.ts';
 
 /** How an entry is kept: fresh by itself, or as it was fetched. */
 type Kind = 'refreshed' | 'kept';

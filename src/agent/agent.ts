@@ -3,19 +3,20 @@
  * for a server.
  */
 import os from 'node:os';
-import { compatibleVersion, multiErrorText } from '../lib/index.ts';
-import type {
-  AgentAcl,
-  AgentDoor,
-  AgentSelf,
-  EventDoor,
-  LocalRecords,
-  MetricsSnapshot,
-  RegistratorDoor,
-  Requester,
-  TimelineDoor,
+import {
+  type AgentAcl,
+  type AgentDoor,
+  AgentRequestError,
+  type AgentSelf,
+  type EventDoor,
+  type LocalRecords,
+  type MetricsSnapshot,
+  type RegistratorDoor,
+  type Requester,
+  type TimelineDoor,
 } from '../http/index.ts';
-import { AgentRequestError } from '../http/index.ts';
+import { type Clock, inTurns, type LogLevel } from '../interfaces/index.ts';
+import { compatibleVersion, multiErrorText } from '../lib/index.ts';
 import {
   type CheckDefinition,
   type CheckStatus,
@@ -24,10 +25,9 @@ import {
   type NodeService,
   type ServiceDefinition,
 } from '../model/index.ts';
-import { type Clock, inTurns, type LogLevel } from '../ports/index.ts';
-import type { LocalState } from './local-state.ts';
-import type { Membership } from './membership.ts';
-import type { Registry } from './registry.ts';
+import type { Membership } from './cluster/membership.ts';
+import type { LocalState } from './local/local-state.ts';
+import type { Registry } from './local/registry.ts';
 
 export interface AgentFacts {
   readonly nodeName: string;

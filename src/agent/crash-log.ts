@@ -3,7 +3,7 @@
  * expected, and start-up is recovery. But the log says so, where operators look.
  */
 import type { EventEmitter } from 'node:events';
-import type { Logger } from '../ports/index.ts';
+import type { Logger } from '../interfaces/index.ts';
 
 /** Logs what ends the process, and changes nothing else; @returns how to let go. */
 export function logCrashes(source: Pick<EventEmitter, 'on' | 'off'>, logger: Logger): () => void {

@@ -1,3 +1,3 @@
 /** Door of the agent: run it, or ask whether it would start. */
-export { type AgentIo, runAgent } from './compose.ts';
-export { requireStartable } from './start-problem.ts';
+export { type AgentIo, runAgent } from './composition-root.ts';
+export { requireStartable } from './startup/preflight.ts';

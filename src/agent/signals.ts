@@ -3,7 +3,7 @@
  * the leave ends that at once, and one while the agent stops ends the process; SIGPIPE and the user signals are
  * ignored, and never count as that second signal (a defect of Consul we do not copy).
  */
-import type { Clock, Logger } from '../ports/index.ts';
+import type { Clock, Logger } from '../interfaces/index.ts';
 
 /** Longest leave that a signal may begin (ms). */
 const leaveLimitMs = 15_000;
@@ -123,7 +123,7 @@ export function takeSignals(handler: SignalHandler): () => void {
   const interrupt = (): void => handler.end('SIGINT');
   const terminate = (): void => handler.end('SIGTERM');
   const ignore = (): void => undefined;
-  // Node.js ignores SIGPIPE until a listener for it is removed, and `cli/process.ts` ignores SIGUSR1 in every command.
+  // Node.js ignores SIGPIPE until a listener for it is removed, and `cli/process-main.ts` ignores SIGUSR1 in every command.
   process.on('SIGHUP', hangup).on('SIGINT', interrupt).on('SIGTERM', terminate).on('SIGUSR2', ignore);
   return () => {
     process.off('SIGHUP', hangup).off('SIGINT', interrupt).off('SIGTERM', terminate).off('SIGUSR2', ignore);

@@ -9,11 +9,11 @@ import {
   followWatch,
   type WatchPlan,
   watchPlan,
-} from '../client/index.ts';
+} from '../api-client/index.ts';
 import type { WatchDefinition, WatchHandler } from '../config/index.ts';
 import type { HttpListener } from '../http/index.ts';
+import type { Clock, Logger, ProcessRunner } from '../interfaces/index.ts';
 import { hostPort } from '../lib/index.ts';
-import type { Clock, Logger, ProcessRunner } from '../ports/index.ts';
 
 /** Output of a handler that is kept for the log, bytes; as the reference agent. */
 const outputBytesMax = 4096;

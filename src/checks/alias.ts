@@ -1,3 +1,4 @@
+import type { Clock, Timer } from '../interfaces/index.ts';
 /**
  * Alias checks: as healthy as another service. Looked at are the checks of that service and all node-level checks of
  * its node; the first critical wins, else the last warning. Evaluated again on every change and every minute. It leaves
@@ -5,7 +6,6 @@
  * stays so for ever.
  */
 import type { CheckStatus, HealthCheck } from '../model/index.ts';
-import type { Clock, Timer } from '../ports/index.ts';
 
 /** Without any change it is looked at again after this, ms. */
 const lookAgainMs = 60_000;

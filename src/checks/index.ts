@@ -7,7 +7,7 @@ export {
   createChecks,
   type InitialState,
   runsMaxPerType,
-} from './checks.ts';
-export { outputBytesDefault } from './output.ts';
+} from './check-manager.ts';
+export { outputBytesDefault } from './output-limit.ts';
 export { intervalMsMin } from './schedule.ts';
-export type { CheckTls } from './tls-options.ts';
+export type { CheckTls } from './runners/tls-options.ts';

@@ -1,7 +1,7 @@
+import type { Clock, Logger, Metrics, Timer } from '../interfaces/index.ts';
 /** A check that runs again and again: schedule, turn, run, thresholds, status. */
 import type { CheckStatus } from '../model/index.ts';
-import type { Clock, Logger, Metrics, Timer } from '../ports/index.ts';
-import type { Limiter } from './limiter.ts';
+import type { Limiter } from './concurrency-limiter.ts';
 import type { CheckResult, CheckRunner } from './runner.ts';
 import type { Schedule } from './schedule.ts';
 import { superviseRun } from './supervised-run.ts';

@@ -5,7 +5,7 @@
  *
  * One that somebody waits for, as for that of a container just started, runs at once, and soon again until it passes.
  */
-import type { Random } from '../ports/index.ts';
+import type { Random } from '../interfaces/index.ts';
 
 /** Shortest interval, ms; a shorter one is raised to it. */
 export const intervalMsMin = 1000;

@@ -1,6 +1,6 @@
+import type { Logger } from '../interfaces/index.ts';
 /** Says in the log when a check's status changes, and why; nothing while it stays. */
 import type { CheckStatus } from '../model/index.ts';
-import type { Logger } from '../ports/index.ts';
 
 /** Of what a check says the log has the first line, up to so many characters: the reason, not the page. */
 const reasonLengthMax = 160;

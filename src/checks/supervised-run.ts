@@ -3,8 +3,8 @@
  * runner throws, never settles or reports nothing. At the end the runner's signal is aborted, which closes its socket or
  * kills its process.
  */
-import type { Clock, Logger } from '../ports/index.ts';
-import { timeoutOutput } from './output.ts';
+import type { Clock, Logger } from '../interfaces/index.ts';
+import { timeoutOutput } from './output-limit.ts';
 import type { CheckResult, CheckRunner } from './runner.ts';
 
 /** After its timeout, a runner has this long to report a more specific result than "timed out", in ms. */

@@ -2,9 +2,9 @@
  * TTL checks: somebody else reports, and silence for the TTL is critical. Every report starts the timer anew, also
  * after it has expired; registering the same check again does not.
  */
-import type { Clock, Timer } from '../ports/index.ts';
+import type { Clock, Timer } from '../interfaces/index.ts';
 import type { CheckStatus } from '../model/index.ts';
-import { limitNote } from './output.ts';
+import { limitNote } from './output-limit.ts';
 
 const expired = 'TTL expired';
 const expiredWithOutput = `${expired} (last output before timeout follows): `;

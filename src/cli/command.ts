@@ -3,12 +3,12 @@
  * Commands print through their context and throw {@link CliError} for everything the user can mend, so each of them
  * runs in a test without a process around it.
  */
-import { AgentClient, resolveClientOptions } from '../client/index.ts';
+import { AgentClient, resolveClientOptions } from '../api-client/index.ts';
 import { FlagError, type FlagKind, type FlagTable, type FlagValues, parseFlags } from '../config/index.ts';
-import type { Clock, Terminal } from '../ports/index.ts';
-import { examples } from './examples.ts';
-import { suggestion } from './suggest.ts';
-import { wrap } from './text.ts';
+import type { Clock, Terminal } from '../interfaces/index.ts';
+import { examples } from './help-examples.ts';
+import { suggestion } from './suggest-command.ts';
+import { wrap } from './terminal-text.ts';
 
 export interface CliOutput {
   write(data: string | Uint8Array): unknown;
@@ -16,7 +16,7 @@ export interface CliOutput {
   readonly descriptor?: number;
 }
 
-/** The world of one invocation; `process.ts` gives the process's, tests give their own. */
+/** The world of one invocation; `process-main.ts` gives the process's, tests give their own. */
 export interface CliIo {
   readonly stdin: AsyncIterable<Uint8Array | string>;
   readonly stdout: CliOutput;

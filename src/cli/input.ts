@@ -3,7 +3,7 @@
  * encoding editors and shells saved it, JSON up to its end.
  */
 import { readFileSync } from 'node:fs';
-import { goFileError } from '../client/index.ts';
+import { goFileError } from '../api-client/index.ts';
 import { decodeText, GoJsonError, parseJsonFile } from '../codec/index.ts';
 import { CliError, type CliIo } from './command.ts';
 

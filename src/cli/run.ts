@@ -24,7 +24,7 @@ export async function runCli(
   }
   const atHand = commandsAtHand.find(({ name }) => name.split(' ').every((word, i) => word === argv[i]));
   if (atHand !== undefined) return atHand.execute(argv.slice(atHand.name.split(' ').length), io, dependencies);
-  const { completionNodes, findCommand, overview } = await import('./table.ts');
+  const { completionNodes, findCommand, overview } = await import('./command-table.ts');
   const found = findCommand(argv);
   if (found.kind === 'command') return found.command.execute(found.argv, io, dependencies);
   if (first === '-autocomplete-install' || first === '-autocomplete-uninstall') {

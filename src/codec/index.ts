@@ -9,14 +9,14 @@ export {
   x509KeyId,
 } from './x509.ts';
 export { compileFilter, type Filter, FilterError, type FilterField, type FilterFields } from './filter/index.ts';
-export { decodeGoBase64 } from './go-base64.ts';
+export { decodeGoBase64 } from './go/base64.ts';
 export {
   formatGoDuration,
   formatGoDurationMs,
   GoDurationError,
   parseGoDuration,
   parseGoDurationMs,
-} from './go-duration.ts';
+} from './go/duration.ts';
 export {
   encodeGoJson,
   encodeGoJsonString,
@@ -26,16 +26,16 @@ export {
   parseGoJson,
   parseJsonFile,
   parsingJsonFile,
-} from './go-json.ts';
+} from './go/json.ts';
 export {
   compileGoRegexp,
   compileGoSubmatch,
   type GoRegexpBudget,
   GoRegexpBudgetError,
   GoRegexpError,
-} from './go-regexp.ts';
+} from './go/regexp.ts';
 export { decodeLzw, encodeLzw, LzwError } from './lzw.ts';
-export { compileHil, HilError, type HilScope } from './hil.ts';
+export { compileHil, HilError, type HilScope } from './text/hil.ts';
 export { decodeUserEvent, encodeUserEvent, UserEventError, type UserEventFields } from './user-event.ts';
 export {
   HclError,
@@ -45,10 +45,10 @@ export {
   parseHcl,
   parseHclOrJson,
   parsingHclOrJson,
-} from './hcl.ts';
-export { decodeText, TextError } from './decode-text.ts';
-export { describeOddCharacter, findOddCharacter, isOddlyQuoted } from './odd-characters.ts';
-export { parseYamlFile, parsingYamlFile, YamlFileError } from './yaml-file.ts';
-export { TextPlaces, type TextPlace, type RepeatedKey } from './text-places.ts';
+} from './text/hcl.ts';
+export { decodeText, TextError } from './text/decode-text.ts';
+export { describeOddCharacter, findOddCharacter, isOddlyQuoted } from './text/lookalike-characters.ts';
+export { parseYamlFile, parsingYamlFile, YamlFileError } from './text/yaml-file.ts';
+export { TextPlaces, type TextPlace, type RepeatedKey } from './text/source-positions.ts';
 export * from './msgpack/index.ts';
 export { TarError, type TarEvents, type TarFile, tarEnd, tarHeader, tarPadding, TarReader, writeTar } from './tar.ts';

@@ -1,10 +1,10 @@
 /** From templates and words to the addresses the agent listens on, tells others and joins. */
 import { ipFamily } from '../model/index.ts';
+import { expandTemplate, TemplateError, type TemplateHost } from './address-templates.ts';
 import type { Config } from './config.ts';
-import type { FilledConfig } from './defaults.ts';
-import type { Problems } from './problems.ts';
-import { ConfigError, type Warn } from './schema.ts';
-import { expandTemplate, TemplateError, type TemplateHost } from './sockaddr.ts';
+import type { Problems } from './conversions.ts';
+import type { FilledConfig } from './schema/defaults.ts';
+import { ConfigError, type Warn } from './schema/schema.ts';
 
 type AdvertiseKey =
   | 'advertise_addr'

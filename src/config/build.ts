@@ -1,13 +1,15 @@
+import { mapping } from '../interfaces/index.ts';
 /**
  * Merged settings to the checked {@link Config}: address rules first, then the accumulated conversion errors, then the
  * services. The order is Consul's, because only the first failing rule is reported.
  */
 import { frozenList, invariant } from '../lib/index.ts';
-import { mapping } from '../ports/index.ts';
 import { metaProblem } from '../model/index.ts';
 import { buildAddresses, joinAddresses } from './addresses.ts';
 import { caSettings } from './ca-settings.ts';
 import type { Config, GossipConfig } from './config.ts';
+import { Problems } from './conversions.ts';
+import { registratorConfig } from './registrator-config.ts';
 import {
   coordinateUpdatePeriodDevMs,
   coordinateUpdatePeriodMs,
@@ -17,20 +19,20 @@ import {
   serverHealthIntervalDevMs,
   serverHealthIntervalMs,
   soaDefaults,
-} from './defaults.ts';
+} from './schema/defaults.ts';
+import { warnOfEnterprise, withDeprecated } from './schema/deprecated.ts';
+import type { RawConfig } from './schema/keys.ts';
+import { refuseUnsafe, withTlsBlock } from './schema/newer-keys.ts';
+import { ConfigError, type Warn } from './schema/schema.ts';
+import { warnOfIdle } from './schema/unsupported.ts';
 import {
   checkDefinition,
   requiringSoundDefinitions,
   serviceDefinition,
   warningOfKinds,
   watchDefinition,
-} from './definitions.ts';
-import { warnOfEnterprise, withDeprecated } from './deprecated.ts';
-import type { RawConfig } from './keys.ts';
-import { refuseUnsafe, withTlsBlock } from './newer-keys.ts';
-import type { Origins } from './origins.ts';
-import { Problems } from './problems.ts';
-import { registratorConfig } from './registrator-config.ts';
+} from './service-definitions.ts';
+import type { Origins } from './sources/source-locations.ts';
 import {
   cipherSuitesOf,
   type ConfigHost,
@@ -40,9 +42,7 @@ import {
   refuseGatewayFederation,
   requireSoundNames,
   warnOfRisks,
-} from './rules.ts';
-import { ConfigError, type Warn } from './schema.ts';
-import { warnOfIdle } from './without-effect.ts';
+} from './validate.ts';
 
 export interface BuildInput {
   /** What flags and files say. */

@@ -1,5 +1,5 @@
 /** `connect.ca_config`: the settings of the mesh's certificate authority, which the HTTP API calls by other names. */
-import type { FilledConfig } from './defaults.ts';
+import type { FilledConfig } from './schema/defaults.ts';
 
 /** Settings that do something here. */
 const names = [

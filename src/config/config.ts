@@ -1,7 +1,7 @@
 /** The agent's configuration after everything is merged, checked and filled in. Frozen; durations in milliseconds. */
 import type { CheckDefinition, ServiceDefinition } from '../model/index.ts';
-import type { WatchDefinition } from './definitions.ts';
 import type { RegistratorConfig } from './registrator-config.ts';
+import type { WatchDefinition } from './service-definitions.ts';
 
 export interface GossipConfig {
   readonly gossipIntervalMs: number;

@@ -1,17 +1,17 @@
+import { atOnce } from '../interfaces/index.ts';
+import { buildingConfig } from './build.ts';
+import type { Config } from './config.ts';
+import { defaults, devDefaults } from './schema/defaults.ts';
+import { agentKeys, type RawConfig } from './schema/keys.ts';
+import { ConfigError, merge } from './schema/schema.ts';
 /**
  * All sources to one configuration. Later wins: defaults, dev defaults, list flags, files in order, scalar and map
  * flags, `-hcl` fragments, `-hcl-env` fragments. Files come in already read; nothing here touches the system.
  */
-import { type AgentFlags, settingsOfFlags } from './agent-flags.ts';
-import { buildingConfig } from './build.ts';
-import { atOnce } from '../ports/index.ts';
-import type { Config } from './config.ts';
-import { defaults, devDefaults } from './defaults.ts';
-import { type ConfigFile, type ConfigFormat, parsingConfigFile } from './files.ts';
-import { agentKeys, type RawConfig } from './keys.ts';
-import type { ConfigHost } from './rules.ts';
-import { Origins } from './origins.ts';
-import { ConfigError, merge } from './schema.ts';
+import { type AgentFlags, settingsOfFlags } from './sources/agent-flags.ts';
+import { type ConfigFile, type ConfigFormat, parsingConfigFile } from './sources/files.ts';
+import { Origins } from './sources/source-locations.ts';
+import type { ConfigHost } from './validate.ts';
 
 export interface ConfigInput {
   readonly flags: AgentFlags;

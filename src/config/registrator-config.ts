@@ -1,6 +1,6 @@
 /** The container registrator's part of the configuration: block `registrator`, flags `-registrator`, `-docker-host`. */
-import type { RawRegistrator } from './keys.ts';
-import { ConfigError } from './schema.ts';
+import type { RawRegistrator } from './schema/keys.ts';
+import { ConfigError } from './schema/schema.ts';
 
 /** Period of the full reconciliation, Go duration. */
 const resyncDefault = '60s';

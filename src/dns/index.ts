@@ -1,2 +1,2 @@
-export { createDnsServer, type DnsAddress, type DnsServer, type DnsServerDependencies } from './dns-server.ts';
-export { defaultDnsOptions, type DnsOptions, type SoaOptions } from './dns-options.ts';
+export { createDnsServer, type DnsAddress, type DnsServer, type DnsServerDependencies } from './server.ts';
+export { defaultDnsOptions, type DnsOptions, type SoaOptions } from './options.ts';

@@ -3,23 +3,23 @@
  * options; a reload makes a new responder.
  */
 import { formatGoDurationMs } from '../codec/index.ts';
-import type { Clock, Logger, Metrics } from '../ports/index.ts';
-import { isReverseBranch } from './address.ts';
-import { type Answer, emptyAnswer } from './answer.ts';
-import { Authority } from './authority.ts';
-import { Catalog, type CatalogDependencies } from './catalog.ts';
-import { type Domains, domainsOf, lookupLabels, zoneOf } from './dispatch.ts';
-import type { DnsOptions } from './dns-options.ts';
-import { suitResolvers } from './for-resolvers.ts';
-import { Forwarder, type ForwarderDependencies } from './forwarder.ts';
-import type { Transport } from './limits.ts';
-import { type Edns, type Query, receive, recordType, type ResourceRecord, responseCode } from './message.ts';
-import { optRecord, replyFlags, writeMessage } from './message-writer.ts';
-import { OwnZone } from './own-zone.ts';
-import { isAddress } from './records.ts';
-import type { Recursor } from './recursor.ts';
-import { RememberedReplies, type RememberedRepliesDependencies } from './remembered-replies.ts';
-import { ReverseZone } from './reverse-zone.ts';
+import type { Clock, Logger, Metrics } from '../interfaces/index.ts';
+import type { DnsOptions } from './options.ts';
+import { type Domains, domainsOf, lookupLabels, zoneOf } from './parse-query-name.ts';
+import { Forwarder, type ForwarderDependencies } from './recursion/forwarder.ts';
+import type { Recursor } from './recursion/recursor.ts';
+import { RememberedReplies, type RememberedRepliesDependencies } from './response-cache.ts';
+import { type Answer, emptyAnswer } from './response.ts';
+import { isReverseBranch } from './wire/address.ts';
+import { optRecord, replyFlags, writeMessage } from './wire/message-writer.ts';
+import { type Edns, type Query, receive, recordType, type ResourceRecord, responseCode } from './wire/message.ts';
+import { isAddress } from './wire/records.ts';
+import type { Transport } from './wire/truncate.ts';
+import { Authority } from './zones/authority.ts';
+import { Catalog, type CatalogDependencies } from './zones/catalog.ts';
+import { OwnZone } from './zones/consul-zone.ts';
+import { suitResolvers } from './zones/resolver-compat.ts';
+import { ReverseZone } from './zones/reverse-zone.ts';
 
 export type ResponderDependencies = CatalogDependencies & ForwarderDependencies & RememberedRepliesDependencies;
 

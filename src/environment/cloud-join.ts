@@ -2,11 +2,11 @@
  * Cloud auto-join: `provider=aws tag_key=role tag_value=server` in a `retry_join` list stands for the addresses of all
  * machines with that tag, looked up at every attempt, so that no list of servers is ever out of date.
  */
-import type { Logger } from '../ports/index.ts';
-import { type AwsPorts, endpointOf } from './aws-api.ts';
-import { findCredentials, findRegion, type FoundCredentials } from './aws-credentials.ts';
-import { type AddressType, discoverInstances } from './ec2-discover.ts';
-import { discoverTasks } from './ecs-discover.ts';
+import type { Logger } from '../interfaces/index.ts';
+import { type AwsPorts, endpointOf } from './aws/api.ts';
+import { findCredentials, findRegion, type FoundCredentials } from './aws/credentials.ts';
+import { type AddressType, discoverInstances } from './aws/ec2-discover.ts';
+import { discoverTasks } from './aws/ecs-discover.ts';
 
 export interface JoinPorts extends AwsPorts {
   readonly logger: Logger;

@@ -4,9 +4,9 @@
  * in the firmware's tables.
  */
 import { isIP } from 'node:net';
-import { openEc2Metadata } from './ec2-metadata.ts';
-import { absent, type CloudFacts, type CloudHint, type Finding, found } from './facts.ts';
-import { type HttpRequest, type ProbePorts, within } from './probe-ports.ts';
+import { openEc2Metadata } from './aws/ec2-metadata.ts';
+import { absent, type CloudFacts, type CloudHint, type Finding, found } from './environment-facts.ts';
+import { type HttpRequest, type ProbePorts, within } from './probe-deps.ts';
 
 const base = 'http://169.254.169.254';
 /** One exchange; the whole chain of EC2 (token, address, address without token) ends with the probes' total. */

@@ -3,7 +3,7 @@
  * file, `--hostname` in another. So every source gives a candidate, in the order of trust, and the Engine confirms the
  * first that it knows.
  */
-import type { ContainerFacts, ContainerIdCandidate } from './facts.ts';
+import type { ContainerFacts, ContainerIdCandidate } from './environment-facts.ts';
 
 /** Texts of the files, undefined where the file does not exist. */
 export interface ContainerFiles {

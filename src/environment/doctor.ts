@@ -3,15 +3,20 @@
  * that will not work. It uses the same probes and the same decision as the agent's start, so what it prints is what
  * the agent does.
  */
-import { type AdvertiseDecision, type AdvertiseSettings, decideAdvertise } from './advertise.ts';
-import type { EnvironmentFacts, Finding } from './facts.ts';
-import { decideHostAddress, type HostAddressDecision } from './host-address.ts';
-import type { Rung } from './ladder.ts';
+import { type AdvertiseDecision, type AdvertiseSettings, decideAdvertise } from './address/advertise.ts';
+import type { Rung } from './address/candidates.ts';
+import { decideHostAddress, type HostAddressDecision } from './address/host-address.ts';
+import {
+  checkPublishedPorts,
+  type EnvironmentWarning,
+  type PortCheck,
+  publishedPorts,
+} from './address/published-ports.ts';
+import { onOtherHosts, poolReachWarning } from './address/reachability.ts';
+import type { EnvironmentFacts, Finding } from './environment-facts.ts';
 import { detectNetworkMode, isBehindNat, type NetworkModeVerdict } from './network-mode.ts';
-import { onOtherHosts, poolReachWarning } from './pool-reach.ts';
-import type { ProbePorts } from './probe-ports.ts';
+import type { ProbePorts } from './probe-deps.ts';
 import { collectFacts } from './probes.ts';
-import { checkPublishedPorts, type EnvironmentWarning, type PortCheck, publishedPorts } from './published-ports.ts';
 
 /** Below this many file descriptors a busy agent (connections, log, pipes of checks) may run out. */
 const fileDescriptorsWanted = 4096;
@@ -128,7 +133,7 @@ function missingWarnings({ missing }: HostAddressDecision): EnvironmentWarning[]
   return [{ text: `published ports are not registered: ${missing.reason}`, fix: missing.hint }];
 }
 
-/** The engine's own errors say cause and remedy together (node/dockerode-engine.ts). */
+/** The engine's own errors say cause and remedy together (platform/docker/dockerode-engine.ts). */
 function engineWarnings({ docker }: EnvironmentFacts): EnvironmentWarning[] {
   if (docker.state !== 'absent') return [];
   return docker.silent

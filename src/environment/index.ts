@@ -1,5 +1,5 @@
 /** The door: what is around us, and which address others shall use. */
-export { isLoopback } from './address.ts';
+export { isLoopback } from './address/ip.ts';
 export {
   type AdvertiseDecision,
   type AdvertiseSettings,
@@ -7,24 +7,29 @@ export {
   describeAdvertise,
   isDecidedBySettings,
   sourceWarnings,
-} from './advertise.ts';
+} from './address/advertise.ts';
 export { type ContainerFiles, identifyContainer } from './container-identity.ts';
-export { ecsTaskAddresses } from './ecs-tasks.ts';
-export type * from './facts.ts';
-export { relevantVariables } from './facts.ts';
+export { ecsTaskAddresses } from './aws/ecs-tasks.ts';
+export type * from './environment-facts.ts';
+export { relevantVariables } from './environment-facts.ts';
 export {
   decideHostAddress,
   describeHostAddress,
   type HostAddressDecision,
   type HostAddressSettings,
   isHostAddressGiven,
-} from './host-address.ts';
-export { HostAddressWatch } from './host-address-watch.ts';
-export type { Rung } from './ladder.ts';
+} from './address/host-address.ts';
+export { HostAddressWatch } from './address/host-address-watch.ts';
+export type { Rung } from './address/candidates.ts';
 export { detectNetworkMode, type NetworkModeVerdict } from './network-mode.ts';
-export { onOtherHosts, poolReachWarning } from './pool-reach.ts';
-export { type AgentPorts, checkPublishedPorts, type EnvironmentWarning, type PortCheck } from './published-ports.ts';
+export { onOtherHosts, poolReachWarning } from './address/reachability.ts';
+export {
+  type AgentPorts,
+  checkPublishedPorts,
+  type EnvironmentWarning,
+  type PortCheck,
+} from './address/published-ports.ts';
 export { collectFacts, type CollectOptions, defaultRouteInterface, probesTotalMs } from './probes.ts';
-export type { HttpRequest, ProbePorts } from './probe-ports.ts';
+export type { HttpRequest, ProbePorts } from './probe-deps.ts';
 export { collectDoctorReport, type DoctorReport, type DoctorSettings, formatDoctor } from './doctor.ts';
 export { type JoinPorts, resolveJoinAddresses } from './cloud-join.ts';

@@ -4,8 +4,8 @@
  * network sees the bridges themselves.
  */
 import type { InterfaceAddress } from '../model/index.ts';
-import { inNetwork } from './address.ts';
-import type { EnvironmentFacts, NetworkMode } from './facts.ts';
+import { inNetwork } from './address/ip.ts';
+import type { EnvironmentFacts, NetworkMode } from './environment-facts.ts';
 
 /** Address pools that Docker and Podman give to bridges by default. */
 const bridgePools = [

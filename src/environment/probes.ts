@@ -4,11 +4,13 @@
  * containers, and where an address is configured, nothing is asked: the usual start does not wait. Metadata services
  * are asked only on hardware that says it is a cloud's, because elsewhere 169.254.169.254 is a silent time-out.
  */
-import { type ContainerInspect, type DockerEngine, EngineError } from '../ports/index.ts';
+import { type ContainerInspect, type DockerEngine, EngineError } from '../interfaces/index.ts';
+import { findIsolatedBridges } from './address/container-bridges.ts';
+import { decideHostAddress, type HostAddressSettings, isHostAddressGiven } from './address/host-address.ts';
+import { publishedPorts } from './address/published-ports.ts';
+import { readEcsFile, readEcsTask } from './aws/ecs-metadata.ts';
 import { askClouds, cloudHints } from './cloud-metadata.ts';
-import { findIsolatedBridges } from './container-bridges.ts';
 import { identifyContainer } from './container-identity.ts';
-import { readEcsFile, readEcsTask } from './ecs-metadata.ts';
 import {
   absent,
   type ContainerFacts,
@@ -20,11 +22,9 @@ import {
   type PublishedPort,
   relevantVariables,
   skipped,
-} from './facts.ts';
-import { decideHostAddress, type HostAddressSettings, isHostAddressGiven } from './host-address.ts';
+} from './environment-facts.ts';
 import { detectNetworkMode, isBehindNat } from './network-mode.ts';
-import { NoAnswerError, type ProbePorts, within } from './probe-ports.ts';
-import { publishedPorts } from './published-ports.ts';
+import { NoAnswerError, type ProbePorts, within } from './probe-deps.ts';
 
 export interface CollectOptions {
   /** The agent's own address is configured already: for it nothing beyond this process is looked at. */

@@ -4,10 +4,10 @@
  */
 import type { HealthCheck } from '../model/index.ts';
 import type { Authorizer } from '../server/index.ts';
-import { HttpError } from './answer.ts';
-import type { Api } from './api.ts';
+import type { Api } from './endpoint-context.ts';
+import type { Endpoint } from './endpoint.ts';
 import type { ApiRequest } from './request.ts';
-import type { Endpoint } from './routes.ts';
+import { HttpError } from './response.ts';
 
 /** The caller's rights; null = everything is allowed. @throws CallError `ACL not found`. */
 export async function authorize(api: Api, request: ApiRequest): Promise<Authorizer | null> {

@@ -1,25 +1,25 @@
+import { BlockList, isIP } from 'node:net';
+import type { TLSSocket } from 'node:tls';
 /**
  * What holds for every request to an endpoint, in Consul's order: query, blocked endpoints, method, write restriction.
  * Then come the hooks of the plug-in that the endpoint is in, and one handler.
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteHandlerMethod } from 'fastify';
-import { BlockList, isIP } from 'node:net';
-import type { TLSSocket } from 'node:tls';
+import type { Clock, Logger } from '../interfaces/index.ts';
 import { type ByteString, byteStringToUtf8, SharedBudget } from '../lib/index.ts';
-import type { Clock, Logger } from '../ports/index.ts';
-import { type Answer, badRequest, empty, type Header, text } from './answer.ts';
-import { bodyLimitOf, unfinishedBytesMax } from './body-limits.ts';
-import { type Connections, hangUp } from './connections.ts';
+import type { ShortCut } from './cache/fast-path.ts';
+import type { Endpoint } from './endpoint.ts';
+import { refusalOf } from './error-response.ts';
 import type { Exchange } from './exchange.ts';
-import { methodOf, pathOf, patternAt, routeOf, treeMethod, urlOf } from './go-rules.ts';
+import { methodOf, pathOf, patternAt, routeOf, treeMethod, urlOf } from './go-routing.ts';
 import type { HttpOptions } from './options.ts';
-import { Origins, type Verdict } from './origins.ts';
+import { Origins, type Verdict } from './origin-policy.ts';
 import { Query } from './query-string.ts';
-import { refusalOf } from './refusal.ts';
-import type { ReplyWriter } from './reply.ts';
 import { ApiRequest, type RequestContext } from './request.ts';
-import type { Endpoint } from './routes.ts';
-import type { ShortCut } from './short-cut.ts';
+import type { ReplyWriter } from './response-writer.ts';
+import { type Answer, badRequest, empty, type Header, text } from './response.ts';
+import { bodyLimitOf, unfinishedBytesMax } from './transport/body-limits.ts';
+import { type Connections, hangUp } from './transport/connections.ts';
 
 declare module 'fastify' {
   interface FastifyRequest {

@@ -1,7 +1,7 @@
 /** One request and its answer under way. */
-import type { Recall } from './remembered-answers.ts';
+import type { Recall } from './cache/response-cache.ts';
+import type { Endpoint } from './endpoint.ts';
 import type { HttpMessages } from './request.ts';
-import type { Endpoint } from './routes.ts';
 
 export interface Exchange extends HttpMessages {
   /** As the client wrote it. */

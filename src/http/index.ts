@@ -13,13 +13,13 @@ export {
   type Requester,
   type RegistratorDoor,
   type TimelineDoor,
-} from './agent-door.ts';
+} from './agent-api.ts';
 export type { EngineView, RegistratorView } from './endpoints/agent-registrator.ts';
 export type { DatacenterView } from './endpoints/datacenters.ts';
-export type { SummaryView } from './endpoints/summary.ts';
+export type { SummaryView } from './endpoints/ui-summary.ts';
 export type { TimelineView } from './endpoints/agent-timeline.ts';
 export { ConfigEntryError, decodeConfigEntry } from './json/config-entry.ts';
 export { withFloats } from './json/decode.ts';
-export type { HttpListener } from './listeners.ts';
+export type { HttpListener } from './transport/listeners.ts';
 export { type HttpOptions, httpOptionDefaults } from './options.ts';
 export { createHttpServer, type HttpServer } from './server.ts';

@@ -1,13 +1,13 @@
+import { sleep } from '../interfaces/index.ts';
 /**
  * Blocking queries about what only this agent knows. Their index is no log index: it rises when something here has changed
  * and begins anew with the process, so a query blocks only while it is exactly the present one.
  */
 import type { Indexed } from '../lib/index.ts';
-import { sleep } from '../ports/index.ts';
-import type { Header } from './answer.ts';
-import type { Api } from './api.ts';
+import type { Api } from './endpoint-context.ts';
 import { parseIndex, parseWaitMs } from './read-options.ts';
 import type { ApiRequest } from './request.ts';
+import type { Header } from './response.ts';
 
 /** Waits are lengthened by up to this part, so that clients which started together do not return together. */
 const waitJitterDivisor = 16;

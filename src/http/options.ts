@@ -1,5 +1,5 @@
 /** What can be configured about the HTTP API, and the defaults. */
-import type { TlsOptions } from './tls-door.ts';
+import type { TlsOptions } from './transport/tls-acceptor.ts';
 
 export interface UiOptions {
   /** With slashes at both ends, as `/ui/`. */

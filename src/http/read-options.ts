@@ -14,10 +14,10 @@ import type {
   QuerySource,
   WriteRequest,
 } from '../model/index.ts';
-import type { AgentDoor } from './agent-door.ts';
-import { type Header, HttpError } from './answer.ts';
+import type { AgentDoor } from './agent-api.ts';
 import type { HttpOptions } from './options.ts';
 import type { ApiRequest } from './request.ts';
+import { type Header, HttpError } from './response.ts';
 
 export type Consistency = 'leader' | 'stale' | 'consistent';
 

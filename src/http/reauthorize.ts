@@ -1,7 +1,7 @@
-/** Repeats a route's guard for responses that are produced long after the request was authorized. */
-import type { Answer } from './answer.ts';
+import type { Endpoint, Handler } from './endpoint.ts';
 import type { ApiRequest } from './request.ts';
-import type { Endpoint, Handler } from './routes.ts';
+/** Repeats a route's guard for responses that are produced long after the request was authorized. */
+import type { Answer } from './response.ts';
 
 /** Rejects if the request's token lacks the route's permission. */
 export type RouteGuard = (request: ApiRequest) => Promise<void>;

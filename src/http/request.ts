@@ -1,12 +1,12 @@
 /** A request as handlers see it: routed, with its query decoded; the body is read only when a handler asks for it. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import type { Clock } from '../interfaces/index.ts';
 import { type ByteString, byteStringToUtf8, type SharedBudget } from '../lib/index.ts';
-import type { Clock } from '../ports/index.ts';
-import type { BodyLimit } from './body-limits.ts';
-import { addressOf, type OnGone } from './connections.ts';
 import type { Query } from './query-string.ts';
-import { readBody } from './read-body.ts';
+import type { BodyLimit } from './transport/body-limits.ts';
+import { addressOf, type OnGone } from './transport/connections.ts';
+import { readBody } from './transport/read-body.ts';
 
 /** Why a wait for a client ended: it has gone, or has closed its half of the connection, or the server stops. */
 export class ClientGone extends Error {

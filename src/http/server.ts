@@ -1,26 +1,26 @@
+import type { Duplex } from 'node:stream';
 /**
  * The HTTP server: fastify with its plug-ins, and the options in force. Fastify finds the route, runs hooks and handlers,
  * turns errors into refusals, and starts and stops. Not its own are the sockets, of which there are several kinds, and
  * the writing of answers, all of one turn of the event loop at once.
  */
 import { fastify, type FastifyInstance, type InjectOptions, type LightMyRequestResponse } from 'fastify';
-import type { Duplex } from 'node:stream';
+import type { Clock, Logger, Metrics, Random } from '../interfaces/index.ts';
 import type { CachedCaller, NamedCaller } from '../model/index.ts';
-import type { Clock, Logger, Metrics, Random } from '../ports/index.ts';
 import type { Snapshots } from '../server/index.ts';
-import type { AgentDoor } from './agent-door.ts';
-import type { Api } from './api.ts';
-import { Connections } from './connections.ts';
+import type { AgentDoor } from './agent-api.ts';
+import { ShortCut } from './cache/fast-path.ts';
+import type { HttpValidity } from './cache/response-cache.ts';
 import { Dispatch } from './dispatch.ts';
-import { lookedUpAt, strayAnswer } from './go-rules.ts';
-import { type HttpListener, Listeners, type Unreadable } from './listeners.ts';
+import type { Api } from './endpoint-context.ts';
+import { lookedUpAt, strayAnswer } from './go-routing.ts';
 import type { HttpOptions } from './options.ts';
-import { apiPlugin, profilingPlugin, uiPlugin } from './plugins.ts';
 import { Query } from './query-string.ts';
-import { ReplyWriter } from './reply.ts';
-import type { HttpValidity } from './remembered-answers.ts';
-import { ShortCut } from './short-cut.ts';
-import { refuseUnreadable } from './unreadable.ts';
+import { ReplyWriter } from './response-writer.ts';
+import { apiPlugin, profilingPlugin, uiPlugin } from './route-plugins.ts';
+import { refuseUnreadable } from './transport/client-error.ts';
+import { Connections } from './transport/connections.ts';
+import { type HttpListener, Listeners, type Unreadable } from './transport/listeners.ts';
 
 export interface HttpServer {
   /**

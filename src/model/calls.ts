@@ -5,15 +5,16 @@
 import type { ByteString } from '../lib/index.ts';
 import type { AclCalls } from './acl-calls.ts';
 import type { CheckServiceNode, HealthCheck, Node, NodeInfo, NodeService, RaftIndex, ServiceNode } from './catalog.ts';
-import type { CoordinateCalls } from './coordinate.ts';
 import type { ConfigEntry, ConfigEntryCalls } from './config-entry.ts';
-import type { OperatorCalls } from './operator.ts';
-import type { GatewayCalls } from './gateway.ts';
 import type { ConnectCaCalls } from './connect-ca.ts';
+import type { CoordinateCalls } from './coordinate.ts';
+import type { DatacenterCalls } from './datacenters.ts';
 import type { DiscoveryChainCalls } from './discovery-chain.ts';
 import type { FederationStateCalls } from './federation-state.ts';
+import type { GatewayCalls } from './gateway.ts';
 import type { IntentionCalls } from './intention.ts';
 import type { DirEntry, KVSRequest } from './kv.ts';
+import type { OperatorCalls } from './operator.ts';
 import type { PreparedQueryCalls } from './prepared-query.ts';
 import type {
   ChecksInStateRequest,
@@ -27,7 +28,6 @@ import type {
 } from './query.ts';
 import type { KeyringRequest, KeyringResponse, ServiceConfigRequest, ServiceConfigResponse } from './server-calls.ts';
 import type { Session, SessionRequest, SessionSpecificRequest } from './session.ts';
-import type { DatacenterCalls } from './datacenters.ts';
 import type { SummaryCalls } from './summary.ts';
 import type { TxnReadRequest, TxnReadResponse, TxnRequest, TxnResponse } from './txn.ts';
 import type { UserEventCalls } from './user-event.ts';

@@ -2,10 +2,10 @@
  * Feeds committed entries to the state machine, in order and one after the other. What needs the state machine to
  * itself (a snapshot, a restore) queues up here as a job and runs between two entries.
  */
-import { type Clock, sleep } from '../ports/index.ts';
+import { type Clock, sleep } from '../interfaces/index.ts';
 import { type LogEntry, logTypes } from './log-entry.ts';
 import type { StateMachine } from './state-machine.ts';
-import type { LogStore } from './stores.ts';
+import type { LogStore } from './storage/stores.ts';
 
 /** Entries are taken from the log in pieces of this size. */
 const readBytes = 1024 * 1024;

@@ -1,5 +1,5 @@
 /** Failures that callers of consensus tell apart, in the words of the peer where it has them. */
-import type { Refusal } from './actions.ts';
+import type { Refusal } from './core/actions.ts';
 
 export type RaftErrorCode =
   | 'not-leader'

@@ -1,5 +1,5 @@
-export type { Role } from './actions.ts';
-export { type ArchiveContent, readArchive, writeArchive } from './archive.ts';
+export type { Role } from './core/actions.ts';
+export { type ArchiveContent, readArchive, writeArchive } from './storage/snapshot-archive.ts';
 export {
   type Configuration,
   ConfigurationError,
@@ -9,8 +9,8 @@ export {
   suffrage,
   votersOf,
 } from './configuration.ts';
-export type { IndexedConfiguration } from './configuration-history.ts';
-export type { SafetyRules } from './core.ts';
+export type { IndexedConfiguration } from './core/configuration-history.ts';
+export type { SafetyRules } from './core/core.ts';
 export { RaftError, type RaftErrorCode } from './errors.ts';
 export type { Applied } from './futures.ts';
 export { type LogEntry, logTypes } from './log-entry.ts';
@@ -24,12 +24,12 @@ export {
   readPeersFile,
   recoverCluster,
   type RecoveryStores,
-} from './recovery.ts';
-export { SegmentedLog, type SegmentedLogOptions } from './segmented-log.ts';
-export { NetworkTransport, type NetworkTransportOptions } from './network-transport.ts';
-export { DirectorySnapshotStore, parseSnapshotMeta, snapshotMeta } from './snapshot-store.ts';
-export { FileStableStore } from './stable-store.ts';
-export { stateInTurns } from './state-in-turns.ts';
+} from './peers-json-recovery.ts';
+export { SegmentedLog, type SegmentedLogOptions } from './storage/segmented-log.ts';
+export { NetworkTransport, type NetworkTransportOptions } from './net/network-transport.ts';
+export { DirectorySnapshotStore, parseSnapshotMeta, snapshotMeta } from './storage/snapshot-store.ts';
+export { FileStableStore } from './storage/stable-store.ts';
+export { stateInTurns } from './sliced-restore.ts';
 export type { StateMachine } from './state-machine.ts';
 export {
   type HardState,
@@ -41,11 +41,11 @@ export {
   type SnapshotSink,
   type SnapshotStore,
   type StableStore,
-} from './stores.ts';
+} from './storage/stores.ts';
 export {
   type RaftAnswer,
   type RaftPeer,
   type RaftTransport,
   type SnapshotBody,
   UnsupportedRequest,
-} from './transport.ts';
+} from './net/transport.ts';

@@ -3,23 +3,23 @@
  * that takes time is here; every decision is in core.ts.
  */
 import { formatGoDuration } from '../codec/index.ts';
-import { type Clock, type Logger, type Random, type Timer } from '../ports/index.ts';
-import type { Action, RaftEvent, Role } from './actions.ts';
+import { type Clock, type Logger, type Random, type Timer } from '../interfaces/index.ts';
 import { Applier } from './applier.ts';
 import { type Configuration, type ConfigurationChange, suffrage, votersOf } from './configuration.ts';
-import type { IndexedConfiguration } from './configuration-history.ts';
-import { RaftCore, type SafetyRules } from './core.ts';
+import type { Action, RaftEvent, Role } from './core/actions.ts';
+import type { IndexedConfiguration } from './core/configuration-history.ts';
+import { RaftCore, type SafetyRules } from './core/core.ts';
 import { RaftError, refusalError, shutdownError } from './errors.ts';
 import { type Applied, Futures } from './futures.ts';
 import { logTypes } from './log-entry.ts';
 import { protocolVersion, type RaftRequest } from './messages.ts';
+import { Sender } from './net/sender.ts';
+import { type RaftAnswer, type RaftTransport, type SnapshotBody } from './net/transport.ts';
 import type { RaftOptions } from './options.ts';
-import { Sender } from './sender.ts';
-import { recover } from './start-up.ts';
 import { Snapshotter, snapshotVersionMax } from './snapshotter.ts';
+import { recover } from './startup.ts';
 import type { StateMachine } from './state-machine.ts';
-import type { LogStore, SnapshotMeta, SnapshotPoint, SnapshotStore, StableStore } from './stores.ts';
-import { type RaftAnswer, type RaftTransport, type SnapshotBody } from './transport.ts';
+import type { LogStore, SnapshotMeta, SnapshotPoint, SnapshotStore, StableStore } from './storage/stores.ts';
 
 /** Commands that may wait for their result; beyond that callers are told to come back later. */
 const waitingMax = 65_536;

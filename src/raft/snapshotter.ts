@@ -2,20 +2,20 @@
  * Snapshots of the state: taken when enough was logged since the last one, so that the log behind them can go, and
  * installed when a leader sends one because its log no longer holds what this server lacks.
  */
-import { type Clock, inTurns, type Logger, type Random, sleep, type Timer } from '../ports/index.ts';
-import type { RaftEvent } from './actions.ts';
+import { type Clock, inTurns, type Logger, type Random, sleep, type Timer } from '../interfaces/index.ts';
 import type { Applier } from './applier.ts';
 import { decodeConfiguration, decodePeers } from './configuration.ts';
-import type { RaftCore } from './core.ts';
+import type { RaftEvent } from './core/actions.ts';
+import type { RaftCore } from './core/core.ts';
+import { randomTimeout } from './core/random-timeout.ts';
 import { RaftError, refusalError } from './errors.ts';
 import type { Futures } from './futures.ts';
 import type { InstallSnapshotRequest } from './messages.ts';
+import type { SnapshotBody } from './net/transport.ts';
 import type { RaftOptions } from './options.ts';
-import { stateInTurns } from './state-in-turns.ts';
+import { stateInTurns } from './sliced-restore.ts';
 import type { StateMachine } from './state-machine.ts';
-import type { SnapshotMeta, SnapshotPoint, SnapshotSink, SnapshotStore } from './stores.ts';
-import { randomTimeout } from './timeout.ts';
-import type { SnapshotBody } from './transport.ts';
+import type { SnapshotMeta, SnapshotPoint, SnapshotSink, SnapshotStore } from './storage/stores.ts';
 
 /** Snapshots of these versions can be installed. */
 export const snapshotVersionMax = 1;

@@ -3,11 +3,11 @@
  * set. What the loop did last is told as it was done, so the explanation cannot disagree with the deed; only what the
  * loop has not looked at goes through the same mapping here.
  */
-import { type ContainerInspect, type ContainerSummary, EngineError } from '../ports/index.ts';
-import type { EngineReader } from './engine-reader.ts';
-import { composeLabels, containerName, isRunning, labelsOf, shortId, shortIdLength } from './facts.ts';
-import { mapContainer, type Mapping } from './mapping.ts';
-import type { Decision, Skipped } from './reasons.ts';
+import { type ContainerInspect, type ContainerSummary, EngineError } from '../interfaces/index.ts';
+import { composeLabels, containerName, isRunning, labelsOf, shortId, shortIdLength } from './engine/container-facts.ts';
+import type { EngineReader } from './engine/inspector.ts';
+import type { Decision, Skipped } from './mapping/decisions.ts';
+import { mapContainer, type Mapping } from './mapping/map-container.ts';
 import type { Settings } from './settings.ts';
 
 export interface Explanation {

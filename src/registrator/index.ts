@@ -1,10 +1,10 @@
 export type { HeldService, Holders, OtherChecks, RegistrationBackend } from './backend.ts';
-export { byCause, type Cause, causeOf, compare, type Comparison, type Difference } from './compare.ts';
-export { fedTtlMs, type FedCheck, isContainerCheckId } from './checks.ts';
+export { byCause, type Cause, causeOf, compare, type Comparison, type Difference } from './compare/compare.ts';
+export { fedTtlMs, type FedCheck, isContainerCheckId } from './mapping/checks.ts';
 export { type ContainerExplanation, type Explanation, formatExplanation, type ServiceExplanation } from './explain.ts';
-export type { ContainerFacts } from './facts.ts';
-export { mapContainer, type Mapping } from './mapping.ts';
-export type { DesiredService } from './service-builder.ts';
+export type { ContainerFacts } from './engine/container-facts.ts';
+export { mapContainer, type Mapping } from './mapping/map-container.ts';
+export type { DesiredService } from './mapping/service-builder.ts';
 export {
   type HostAddress,
   checkTargets,
@@ -21,16 +21,16 @@ export {
   stopReactions,
   type StopReaction,
 } from './options.ts';
-export { splitSelector, splitSelectorFlag } from './label-selector.ts';
-export type { LinkStatus } from './links.ts';
-export { metaKeys, type Ownership, ownershipOf } from './ownership.ts';
-export type { Decision, Setting, Skipped } from './reasons.ts';
+export { splitSelector, splitSelectorFlag } from './labels/selector.ts';
+export type { LinkStatus } from './reconcile/connection-status.ts';
+export { metaKeys, type Ownership, ownershipOf } from './reconcile/ownership.ts';
+export type { Decision, Setting, Skipped } from './mapping/decisions.ts';
 export {
   createRegistrator,
   type Registrator,
   type RegistratorParts,
   type RegistratorStatus,
   type StopMode,
-} from './registrator.ts';
-export { createSurveyor, type Survey, type Surveyed } from './survey.ts';
+} from './reconcile/reconciler.ts';
+export { createSurveyor, type Survey, type Surveyed } from './compare/dry-run.ts';
 export { type Settings, settingsOf, validateRegistratorOptions } from './settings.ts';

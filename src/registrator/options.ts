@@ -77,7 +77,7 @@ export interface RegistratorOptions {
   readonly exclude: readonly string[];
   /** Images never to register, without tag; `*` is any text. */
   readonly excludeImages: readonly string[];
-  /** Terms of `label-selector.ts`; all must hold. */
+  /** Terms of `selector.ts`; all must hold. */
   readonly labelSelector: readonly string[];
   /** Ids (full or at least 12 characters) of containers never to register: the agent's own. */
   readonly ownContainerIds: readonly string[];

@@ -1,12 +1,12 @@
+import { parseTemplate, type Template, TemplateError } from './labels/go-template.ts';
+import { parseSelectorTerm, type SelectorTerm } from './labels/selector.ts';
 /**
  * Options made ready for the mapping: checked once, with a sentence for everything that is wrong, and with their
  * templates parsed.
  */
-import { sampleDocument } from './document.ts';
-import { isUnusableAddress } from './ip.ts';
-import { parseSelectorTerm, type SelectorTerm } from './label-selector.ts';
+import { sampleDocument } from './labels/template-context.ts';
+import { isUnusableAddress } from './mapping/ip.ts';
 import type { RegistratorOptions } from './options.ts';
-import { parseTemplate, type Template, TemplateError } from './template.ts';
 
 /** Below it a full reconciliation would be most of the work, ms. */
 const resyncMsMin = 1_000;

@@ -2,9 +2,9 @@
  * The server's side of port 8300: takes connections, reads their first byte and hands them to who speaks what follows.
  * What is wrong, too slow or too much is closed without a word, as by the peer.
  */
-import type { Clock, Logger, Stream, TlsServer, TlsStream } from '../ports/index.ts';
-import { HeldStream } from './held-stream.ts';
-import { alpnCarried, type Carried, selectorMax, selectors } from './selector.ts';
+import type { Clock, Logger, Stream, TlsServer, TlsStream } from '../interfaces/index.ts';
+import { HeldStream } from './handover-stream.ts';
+import { alpnCarried, type Carried, selectorMax, selectors } from './protocol-selector.ts';
 import { YamuxSession } from './yamux.ts';
 
 /** `limits.rpc_handshake_timeout`: for the first byte, TLS and the byte inside it. */

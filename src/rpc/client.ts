@@ -3,8 +3,8 @@
  * answer, an error, the caller's signal, or a time limit.
  */
 import { decodeShape, MsgpackStream, type Shape, type ShapeInput, type ShapeOf } from '../codec/index.ts';
+import type { Clock, Stream } from '../interfaces/index.ts';
 import { PeerBudget } from '../lib/index.ts';
-import type { Clock, Stream } from '../ports/index.ts';
 import type { RpcServerAddress } from './dial.ts';
 import {
   decodeErrorReply,

@@ -1,6 +1,6 @@
 /** The client's way to port 8300: connect, TLS if wanted, and the byte that says what follows. */
-import type { Endpoint, Stream, StreamNetwork, TlsClient } from '../ports/index.ts';
-import { type Selector, selectors } from './selector.ts';
+import type { Endpoint, Stream, StreamNetwork, TlsClient } from '../interfaces/index.ts';
+import { type Selector, selectors } from './protocol-selector.ts';
 
 /** For the connection, and again for TLS. */
 export const dialTimeoutMs = 10_000;

@@ -33,7 +33,7 @@ export {
   rpcHoldTimeoutMs,
   rpcRetryPauseMsMax,
 } from './rpc-error.ts';
-export { type Selector, selectors } from './selector.ts';
+export { type Selector, selectors } from './protocol-selector.ts';
 export { createRpcServer, type RpcContext, type RpcHandler, type RpcServer } from './server.ts';
 export {
   type Archive,
@@ -45,3 +45,20 @@ export {
   type SnapshotRequest,
 } from './snapshot.ts';
 export { YamuxError, type YamuxOptions, YamuxSession } from './yamux.ts';
+export {
+  type AnyCallName,
+  type AnyCallReply,
+  type AnyCallRequest,
+  type Asking,
+  type AskingSome,
+  type CallServer,
+  type InsecureCallName,
+  type ServersCallName,
+  type ServersCaller,
+  callServerBy,
+  insecureMethods,
+  serverMethods,
+} from './server-methods.ts';
+export { patiently, pingTimeoutMs, waits } from './slow-call-probe.ts';
+export { callKinds } from './call-kinds.ts';
+export { RateLimit, type RpcLimits } from './rate-limit.ts';

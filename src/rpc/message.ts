@@ -3,7 +3,7 @@
  * Requests of one stream are answered one after another.
  */
 import { decodeShape, MsgpackReader, MsgpackWriter, type Shape, shapes } from '../codec/index.ts';
-import { type Clock, inTurns } from '../ports/index.ts';
+import { type Clock, inTurns } from '../interfaces/index.ts';
 import { RpcError, type RpcErrorKind, rpcErrorKinds } from './rpc-error.ts';
 
 const { str, struct, uint64 } = shapes;

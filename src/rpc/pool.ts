@@ -3,10 +3,10 @@
  * at once, a stream for each; a finished stream is kept for the next call. A stream is opened only to be written to at
  * once: a real server stops its whole session for one that stays silent.
  */
-import type { Clock, Stream, StreamEvents, Timer } from '../ports/index.ts';
+import type { Clock, Stream, StreamEvents, Timer } from '../interfaces/index.ts';
 import type { RpcDial, RpcServerAddress } from './dial.ts';
+import { selectors } from './protocol-selector.ts';
 import { RpcError } from './rpc-error.ts';
-import { selectors } from './selector.ts';
 import { YamuxSession } from './yamux.ts';
 
 /** Streams kept for later calls, of a client agent. */

@@ -3,8 +3,8 @@
  * next, as clients expect. Streams do not wait for each other.
  */
 import { decodeShape, MsgpackStream, type Shape } from '../codec/index.ts';
+import { type Clock, type Endpoint, type Logger, nextTurn, type Stream } from '../interfaces/index.ts';
 import { PeerBudget, type Reservation, SharedBudget } from '../lib/index.ts';
-import { type Clock, type Endpoint, type Logger, nextTurn, type Stream } from '../ports/index.ts';
 import {
   encodeErrorReply,
   encodeLongReply,

@@ -3,7 +3,7 @@
  * the client's side; then an answer map, and the archive that was saved.
  */
 import { decodeShape, encodeShape, MsgpackStream, type ShapeInput, type ShapeOf, shapes } from '../codec/index.ts';
-import type { Clock, Endpoint, Logger, Stream } from '../ports/index.ts';
+import type { Clock, Endpoint, Logger, Stream } from '../interfaces/index.ts';
 import { RpcError } from './rpc-error.ts';
 import { StreamBytes } from './stream-bytes.ts';
 

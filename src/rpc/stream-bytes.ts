@@ -1,6 +1,6 @@
+import type { Clock, Stream, Timer } from '../interfaces/index.ts';
 /** A stream as something to read from and to write to in turn, for the one long transfer there is: a snapshot. */
 import { ByteQueue } from '../lib/index.ts';
-import type { Clock, Stream, Timer } from '../ports/index.ts';
 
 /** Bytes read ahead of who takes them before the stream is paused. */
 const aheadBytesMax = 1024 * 1024;

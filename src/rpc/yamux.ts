@@ -10,7 +10,7 @@
  * No library: `yamux-js` loses a frame that comes in two pieces, `@libp2p/yamux` ends streams that wait two minutes, as
  * blocking queries do.
  */
-import type { Clock, Endpoint, Stream, StreamEvents, Timer } from '../ports/index.ts';
+import type { Clock, Endpoint, Stream, StreamEvents, Timer } from '../interfaces/index.ts';
 import { ByteQueue, invariant } from '../lib/index.ts';
 
 const headerBytes = 12;

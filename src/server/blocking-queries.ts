@@ -1,3 +1,4 @@
+import type { Clock, Metrics, Random } from '../interfaces/index.ts';
 /**
  * Blocking queries. A reader gives the index of the answer it has; the next answer waits until its own index is greater
  * or the time is over. It never comes early with the same index, or every client would spin.
@@ -6,9 +7,8 @@
  * query that does not block takes no timer and no extra turn.
  */
 import { CallError, type QueryMeta, type QueryOptions } from '../model/index.ts';
-import type { Clock, Metrics, Random } from '../ports/index.ts';
 import type { StateStore } from '../state/index.ts';
-import { LongReads, type Need } from './long-reads.ts';
+import { LongReads, type Need } from './sliced-reads.ts';
 
 /** Longest wait when the request gives none, ms (`default_query_time`). */
 export const defaultQueryTimeMsDefault = 300_000;

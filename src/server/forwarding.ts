@@ -1,25 +1,28 @@
+import { type Clock, type Logger, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
 /**
  * From a call to who can answer it: this server, the leader, or a server of another datacenter. While nobody leads,
  * calls wait: an election is over in seconds, and most clients never learn that there was one.
  */
 import { splitHostPort } from '../lib/index.ts';
 import { CallError } from '../model/index.ts';
-import { type Clock, type Logger, type Metrics, type Random, sleep, type Timer } from '../ports/index.ts';
-import { mayRetry, RpcError, type RpcServerAddress } from '../rpc/index.ts';
-import { callKinds } from './call-kinds.ts';
-import type {
-  AnyCallName,
-  AnyCallReply,
-  AnyCallRequest,
-  Asking,
-  AskingSome,
-  Cluster,
-  InsecureCallName,
-} from './cluster.ts';
-import { patiently, pingTimeoutMs } from './patience.ts';
-import { type Consensus, neverHeardNs } from './command-log.ts';
+import {
+  type AnyCallName,
+  type AnyCallReply,
+  type AnyCallRequest,
+  type Asking,
+  type AskingSome,
+  callKinds,
+  type InsecureCallName,
+  mayRetry,
+  patiently,
+  pingTimeoutMs,
+  RpcError,
+  type RpcServerAddress,
+} from '../rpc/index.ts';
+import type { Cluster } from './cluster.ts';
 import type { LanServers } from './lan-servers.ts';
-import { noClusterLeader } from './raft-log.ts';
+import { type Consensus, neverHeardNs } from './log/command-log.ts';
+import { noClusterLeader } from './log/raft-log.ts';
 
 /** A random part of the hold time up to this one is waited between two tries. */
 const pausesInHoldTime = 16;

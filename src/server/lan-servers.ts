@@ -1,9 +1,9 @@
+import { type ConsulServer, parseConsulServer } from '../gossip/index.ts';
 /**
  * The servers of this datacenter as gossip's LAN pool knows them, by the address and by the id that consensus calls
  * them by. A list of its own, because members are many and servers few, and every forwarded call looks one up.
  */
 import { hostPort } from '../lib/index.ts';
-import { type ConsulServer, parseConsulServer } from '../gossip/index.ts';
 import { type Member, memberStatus } from '../model/index.ts';
 
 export class LanServers {

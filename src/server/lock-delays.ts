@@ -1,3 +1,4 @@
+import type { Clock } from '../interfaces/index.ts';
 /**
  * When a session ends without releasing its locks, its owner may still believe it holds them. So they stay closed for
  * the session's lock delay. Time cannot be part of replicated state: every server notes the delays as it applies
@@ -5,7 +6,6 @@
  */
 import { type ByteString, Heap } from '../lib/index.ts';
 import { lockDelayNsMax } from '../model/index.ts';
-import type { Clock } from '../ports/index.ts';
 import type { SessionChange, StateStore } from '../state/index.ts';
 
 const nsPerMs = 1_000_000;

@@ -1,12 +1,12 @@
+import type { Clock, Logger } from '../interfaces/index.ts';
 /**
  * Rights of tokens that only the primary datacenter knows, as its servers tell them: remembered for a while, and what
  * holds when it cannot be reached is the operator's choice (`acl.down_policy`).
  */
 import { CallError } from '../model/index.ts';
-import type { Clock, Logger } from '../ports/index.ts';
+import type { ServersCaller } from '../rpc/index.ts';
 import { createRemoteResolver, type RemoteAclSettings, type RemoteResolver } from './acl/index.ts';
-import type { Primary } from './primary.ts';
-import type { ServersCaller } from './cluster.ts';
+import type { Primary } from './primary-datacenter.ts';
 
 /** How long a caller may be held up by a primary that says nothing, ms. */
 const answerMsMax = 5_000;

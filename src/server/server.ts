@@ -4,6 +4,15 @@
  */
 import { newLeaderEvent } from '../gossip/index.ts';
 import {
+  type Clock,
+  type FileStore,
+  type HttpClient,
+  type Logger,
+  type Metrics,
+  type Random,
+  sleep,
+} from '../interfaces/index.ts';
+import {
   type AutopilotConfig,
   CallError,
   type ConfigEntryBody,
@@ -12,18 +21,17 @@ import {
   type NamedCaller,
   normalConfigEntry,
 } from '../model/index.ts';
-import {
-  type Clock,
-  type FileStore,
-  type HttpClient,
-  type Logger,
-  type Metrics,
-  type Random,
-  sleep,
-} from '../ports/index.ts';
 import { votersOf } from '../raft/index.ts';
-import { rpcHoldTimeoutMs } from '../rpc/index.ts';
+import {
+  type AnyCallName,
+  type AnyCallReply,
+  type AnyCallRequest,
+  type CallServer,
+  type InsecureCallName,
+  rpcHoldTimeoutMs,
+} from '../rpc/index.ts';
 import type { StateStore } from '../state/index.ts';
+import { filterAfterAcl } from './acl/enforcement/filter-after-acl.ts';
 import {
   aclHandlers,
   AclResolver,
@@ -35,60 +43,56 @@ import {
   type RemoteAclSettings,
   TokenReaper,
 } from './acl/index.ts';
-import { aloneMembers } from './alone.ts';
-import type { AutoEncryptSettings } from './auto-encrypt.ts';
-import { Autopilot, healthIntervalMsDefault, statsTimeoutMs } from './autopilot.ts';
 import { BlockingQueries, defaultQueryTimeMsDefault, maxQueryTimeMsDefault } from './blocking-queries.ts';
-import { Bootstrapper } from './bootstrapper.ts';
-import { catalogHandlers } from './catalog.ts';
-import type {
-  AnyCallName,
-  AnyCallReply,
-  AnyCallRequest,
-  CallServer,
-  Cluster,
-  InsecureCallName,
-  Wan,
-} from './cluster.ts';
-import type { Consensus } from './command-log.ts';
-import { configEntryHandlers } from './config-entry.ts';
-import type { CaSettings } from './ca-config.ts';
-import { createConnectCa } from './connect-ca.ts';
-import { coordinateHandlers, coordinatePeriodMsDefault, CoordinateUpdates, storedDistances } from './coordinate.ts';
-import { discoveryChainHandlers } from './discovery-chain.ts';
-import { type Endpoint, type Handlers, requireDatacenter } from './endpoint.ts';
-import { federationStateHandlers, FederationStateUpkeep } from './federation-state.ts';
-import { filterAfterAcl } from './filter-after-acl.ts';
+import type { CaSettings } from './ca/ca-config.ts';
+import { createConnectCa } from './ca/connect-ca.ts';
+import { SecondaryCa } from './ca/secondary-ca.ts';
+import type { Cluster, Wan } from './cluster.ts';
+import { type Endpoint, type Handlers, requireDatacenter } from './endpoint-context.ts';
+import type { AutoEncryptSettings } from './endpoints/auto-encrypt.ts';
+import { catalogHandlers } from './endpoints/catalog.ts';
+import { configEntryHandlers } from './endpoints/config-entry.ts';
+import {
+  coordinateHandlers,
+  coordinatePeriodMsDefault,
+  CoordinateUpdates,
+  storedDistances,
+} from './endpoints/coordinate.ts';
+import { discoveryChainHandlers } from './endpoints/discovery-chain.ts';
+import { federationStateHandlers, FederationStateUpkeep } from './endpoints/federation-state.ts';
+import { gatewayHandlers } from './endpoints/gateways.ts';
+import { healthHandlers } from './endpoints/health.ts';
+import { intentionHandlers } from './endpoints/intention.ts';
+import { internalHandlers } from './endpoints/internal.ts';
+import { keyringHandlers, type KeyringOperation, noKeyring } from './endpoints/keyring.ts';
+import { kvsHandlers } from './endpoints/kvs.ts';
+import { operatorHandlers } from './endpoints/operator.ts';
+import { preparedQueryHandlers } from './endpoints/prepared-query.ts';
+import type { OtherDatacenters } from './endpoints/query-failover.ts';
+import { sessionHandlers, sessionTtlMinMsDefault } from './endpoints/session.ts';
+import { noDistances } from './endpoints/sort-by-distance.ts';
+import { statusHandlers } from './endpoints/status.ts';
+import { txnHandlers } from './endpoints/txn.ts';
+import { type BroadcastEvent, userEventHandlers } from './endpoints/user-event.ts';
 import { Forwarding } from './forwarding.ts';
-import { gatewayHandlers } from './gateways.ts';
-import { healthHandlers } from './health.ts';
-import { intentionHandlers } from './intention.ts';
-import { internalHandlers } from './internal.ts';
-import { keyringHandlers, type KeyringOperation, noKeyring } from './keyring.ts';
-import { kvsHandlers } from './kvs.ts';
+import { insecureHandlers, raftStats, serverCallHandlers } from './internal-calls.ts';
 import { LanServers, raftAddress } from './lan-servers.ts';
-import { Leadership } from './leadership.ts';
+import { Autopilot, healthIntervalMsDefault, statsTimeoutMs } from './leader/autopilot.ts';
+import { Bootstrapper } from './leader/bootstrapper.ts';
+import { Leadership } from './leader/leadership.ts';
+import { MemberReconciler, type MemberNews } from './leader/member-reconciler.ts';
+import { SessionTimers } from './leader/session-timers.ts';
+import { TombstoneGc } from './leader/tombstone-gc.ts';
 import { LockDelays } from './lock-delays.ts';
-import { MemberReconciler, type MemberNews } from './member-reconciler.ts';
-import { noDistances } from './near.ts';
-import { operatorHandlers } from './operator.ts';
-import { preparedQueryHandlers } from './prepared-query.ts';
-import { createPrimary, forPrimary } from './primary.ts';
-import { failureOfPrimary } from './primary-away.ts';
+import type { Consensus } from './log/command-log.ts';
+import { noClusterLeader } from './log/raft-log.ts';
+import { createPrimary, forPrimary } from './primary-datacenter.ts';
+import { failureOfPrimary } from './primary-errors.ts';
 import { resolutionFailure, tokensOfPrimary } from './primary-tokens.ts';
-import type { OtherDatacenters } from './query-failover.ts';
-import { noClusterLeader } from './raft-log.ts';
 import { Replication } from './replication/index.ts';
-import { SecondaryCa } from './secondary-ca.ts';
-import { insecureHandlers, raftStats, serverCallHandlers } from './server-calls.ts';
-import type { ServerRpc } from './server-rpc.ts';
-import { sessionHandlers, sessionTtlMinMsDefault } from './session.ts';
-import { SessionTimers } from './session-timers.ts';
+import type { ServerRpc } from './rpc-handlers.ts';
 import { ServerSnapshots, type Snapshots } from './snapshots.ts';
-import { statusHandlers } from './status.ts';
-import { TombstoneGc } from './tombstone-gc.ts';
-import { txnHandlers } from './txn.ts';
-import { type BroadcastEvent, userEventHandlers } from './user-event.ts';
+import { aloneMembers } from './standalone.ts';
 import { withFieldLimits } from './write-limits.ts';
 
 /** `performance.leave_drain_time`, ms. */

@@ -4,15 +4,15 @@
  */
 import { pipeline, Readable } from 'node:stream';
 import { createGunzip, createGzip } from 'node:zlib';
+import type { Clock, Logger } from '../interfaces/index.ts';
 import { CallError, type QueryMeta } from '../model/index.ts';
-import type { Clock, Logger } from '../ports/index.ts';
 import { type ArchiveContent, readArchive, stateInTurns, writeArchive } from '../raft/index.ts';
 import { requestSnapshot, type RpcServerAddress, type SnapshotHandler, snapshotOps } from '../rpc/index.ts';
 import type { AclResolver } from './acl/index.ts';
 import { permissionDenied } from './acl/resolver.ts';
 import type { Cluster } from './cluster.ts';
-import type { Consensus } from './command-log.ts';
 import { asCallError, type Forwarding } from './forwarding.ts';
+import type { Consensus } from './log/command-log.ts';
 
 /**
  * An archive is unpacked in memory before any of it is used: it must not be larger than this, bytes, nor all that are

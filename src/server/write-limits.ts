@@ -1,7 +1,7 @@
 /** Applies the field limits to every write call, whether it arrives over HTTP or over RPC. */
 import { CallError, type CallName, storedFieldProblem } from '../model/index.ts';
-import { callKinds } from './call-kinds.ts';
-import type { Handler, Handlers } from './endpoint.ts';
+import { callKinds } from '../rpc/index.ts';
+import type { Handler, Handlers } from './endpoint-context.ts';
 
 /** Records from before the limits must stay deletable. The datacenters write their federation states themselves. */
 const exemptCall = /Delete$|Deregister$|^FederationState\./;

@@ -1,24 +1,36 @@
-export { aclPolicyHash, aclRoleHash, aclTokenHash } from './acl-hash.ts';
-export { type AclCommandName, type AclCommands, type AclSnapshot, type AclTables, isLegacyToken } from './acl.ts';
-export { type Chunk, ChunkAssembler, ChunkError, chunksOf, type WaitingChunk } from './chunks.ts';
-export { decodeCommand, encodeCommand, prepareCommand, UnknownCommandError } from './command-codec.ts';
+export { aclPolicyHash, aclRoleHash, aclTokenHash } from './tables/acl-hash.ts';
+export {
+  type AclCommandName,
+  type AclCommands,
+  type AclSnapshot,
+  type AclTables,
+  isLegacyToken,
+} from './tables/acl.ts';
+export { type Chunk, ChunkAssembler, ChunkError, chunksOf, type WaitingChunk } from './commands/chunks.ts';
+export { decodeCommand, encodeCommand, prepareCommand, UnknownCommandError } from './commands/command-codec.ts';
 export { CommandFaultError } from './command-failure.ts';
-export { type Command, type CommandName, commandNumbers, type CommandOf, type CommandResult } from './command.ts';
-export type { TombstoneRequest } from './command.ts';
-export { isOfOurSpace, isPoint } from './coordinates.ts';
+export {
+  type Command,
+  type CommandName,
+  commandNumbers,
+  type CommandOf,
+  type CommandResult,
+} from './commands/command.ts';
+export type { TombstoneRequest } from './commands/command.ts';
+export { isOfOurSpace, isPoint } from './tables/coordinates.ts';
 export { type ChainRequest, type CompiledChain, compileDiscoveryChain } from './discovery-chain.ts';
-export { gatewayServices, ingressHealth, meshHealth, meshNodes } from './gateways.ts';
-export type { IndexRow } from './index-rows.ts';
+export { gatewayServices, ingressHealth, meshHealth, meshNodes } from './tables/gateways.ts';
+export type { IndexRow } from './storage/index-rows.ts';
 export { joinKey } from './join-key.ts';
-export type { KvTable, Tombstone } from './kv-table.ts';
+export type { KvTable, Tombstone } from './tables/kv.ts';
 export { type CommandEntry, ReplicatedState } from './replicated-state.ts';
-export { OrderedMap } from './ordered-map.ts';
+export { OrderedMap } from './storage/ordered-map.ts';
 export { SnapshotError, SnapshotRestore, writeSnapshot } from './snapshot/index.ts';
-export type { Answer } from './answer.ts';
-export { namingKeys } from './key-names.ts';
+export type { Answer } from './indexed-result.ts';
+export { namingKeys } from './kv-key-listing.ts';
 export { type LongRead, StateStore, type StateSnapshot } from './store.ts';
-export type { SessionChange } from './transaction.ts';
-export { type SummarySources, summarySources } from './summary.ts';
-export { sameRecord } from './same.ts';
+export type { SessionChange } from './storage/transaction.ts';
+export { type SummarySources, summarySources } from './catalog-summary.ts';
+export { sameRecord } from './equality.ts';
 export { isUuid } from './uuid.ts';
-export { watchKeys } from './watches.ts';
+export { watchKeys } from './storage/watches.ts';

@@ -3,9 +3,9 @@
  * order; the whole can be written out and taken over as a snapshot.
  */
 import { CallError } from '../model/index.ts';
-import { ChunkAssembler } from './chunks.ts';
-import { decodeCommand } from './command-codec.ts';
-import type { Command, CommandResult } from './command.ts';
+import { ChunkAssembler } from './commands/chunks.ts';
+import { decodeCommand } from './commands/command-codec.ts';
+import type { Command, CommandResult } from './commands/command.ts';
 import { SnapshotRestore, writeSnapshot } from './snapshot/index.ts';
 import type { StateStore } from './store.ts';
 

@@ -5,7 +5,7 @@
  * Every query takes an optional list to which it adds what its answer depends on; give it to {@link StateStore.watch}
  * to be woken when that changes. Rows are frozen and the same objects as long as they say the same. So are whole
  * answers, except those put together per request: a KV prefix, one node's dump, services of selected nodes
- * (see catalog.ts, kv-table.ts).
+ * (see catalog.ts, kv.ts).
  */
 import { type ByteString, invariant } from '../lib/index.ts';
 import {
@@ -27,31 +27,31 @@ import {
   type TxnResponse,
   isTxnRead,
 } from '../model/index.ts';
-import { aclAppliers, type AclSnapshot, type AclTables } from './acl.ts';
-import type { Catalog, LongCatalogRead, NodeEntry, ServiceGroup, ServiceInstances } from './catalog.ts';
-import type { Answer } from './answer.ts';
 import { commandFailure } from './command-failure.ts';
-import type { CommandName, CommandOf, CommandResult } from './command.ts';
-import { applyCoordinates, type CoordinateTable } from './coordinates.ts';
-import { applyAutopilot, type AutopilotRow } from './autopilot.ts';
-import { applyConfigEntry, type ConfigEntryTable } from './config-entry.ts';
-import { applyCaLeaf, applyConnectCa, type ConnectCaTables } from './connect-ca.ts';
-import { applyDeregister } from './deregister.ts';
-import { applyFederationState, type FederationStateTable } from './federation-states.ts';
-import { type IndexRows, type IndexRow, serviceLastExtinction, serviceRow } from './index-rows.ts';
-import { applyIntention, type IntentionTable } from './intention.ts';
-import { noRows } from './listing.ts';
-import type { KvTable, Tombstone } from './kv-table.ts';
-import { applyKvs } from './kvs.ts';
-import { applyPreparedQuery, type QueryTable } from './prepared-query.ts';
-import { applyRegister } from './register.ts';
-import type { SessionTable } from './session-table.ts';
-import { applySession } from './session.ts';
-import { applyTombstone } from './tombstone.ts';
+import type { CommandName, CommandOf, CommandResult } from './commands/command.ts';
+import { applyDeregister } from './commands/deregister.ts';
+import { applyKvs } from './commands/kvs.ts';
+import { applyRegister } from './commands/register.ts';
+import { applySession } from './commands/session.ts';
+import { applyTombstone } from './commands/tombstone.ts';
+import { applyTxn, runTxn } from './commands/txn.ts';
+import type { Answer } from './indexed-result.ts';
+import { type IndexRows, type IndexRow, serviceLastExtinction, serviceRow } from './storage/index-rows.ts';
+import { noRows } from './storage/list-cache.ts';
+import { type SessionChange, Transaction } from './storage/transaction.ts';
+import { watchKeys, Watches } from './storage/watches.ts';
 import { newTables, type Tables } from './tables.ts';
-import { type SessionChange, Transaction } from './transaction.ts';
-import { applyTxn, runTxn } from './txn.ts';
-import { watchKeys, Watches } from './watches.ts';
+import { aclAppliers, type AclSnapshot, type AclTables } from './tables/acl.ts';
+import { applyAutopilot, type AutopilotRow } from './tables/autopilot.ts';
+import type { Catalog, LongCatalogRead, NodeEntry, ServiceGroup, ServiceInstances } from './tables/catalog.ts';
+import { applyConfigEntry, type ConfigEntryTable } from './tables/config-entry.ts';
+import { applyCaLeaf, applyConnectCa, type ConnectCaTables } from './tables/connect-ca.ts';
+import { applyCoordinates, type CoordinateTable } from './tables/coordinates.ts';
+import { applyFederationState, type FederationStateTable } from './tables/federation-states.ts';
+import { applyIntention, type IntentionTable } from './tables/intention.ts';
+import type { KvTable, Tombstone } from './tables/kv.ts';
+import { applyPreparedQuery, type QueryTable } from './tables/prepared-query.ts';
+import type { SessionTable } from './tables/session.ts';
 
 /** The state at one index, for a snapshot. Later commands do not reach it. */
 export interface StateSnapshot {

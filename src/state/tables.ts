@@ -1,16 +1,16 @@
+import { IndexRows } from './storage/index-rows.ts';
 /** Everything that commands may change, together: a restore makes all of it anew. */
-import { AclTables } from './acl.ts';
-import { AutopilotRow } from './autopilot.ts';
-import { Catalog } from './catalog.ts';
-import { ConfigEntryTable } from './config-entry.ts';
-import { ConnectCaTables } from './connect-ca.ts';
-import { CoordinateTable } from './coordinates.ts';
-import { FederationStateTable } from './federation-states.ts';
-import { IndexRows } from './index-rows.ts';
-import { IntentionTable } from './intention.ts';
-import { KvTable } from './kv-table.ts';
-import { QueryTable } from './prepared-query.ts';
-import { SessionTable } from './session-table.ts';
+import { AclTables } from './tables/acl.ts';
+import { AutopilotRow } from './tables/autopilot.ts';
+import { Catalog } from './tables/catalog.ts';
+import { ConfigEntryTable } from './tables/config-entry.ts';
+import { ConnectCaTables } from './tables/connect-ca.ts';
+import { CoordinateTable } from './tables/coordinates.ts';
+import { FederationStateTable } from './tables/federation-states.ts';
+import { IntentionTable } from './tables/intention.ts';
+import { KvTable } from './tables/kv.ts';
+import { QueryTable } from './tables/prepared-query.ts';
+import { SessionTable } from './tables/session.ts';
 
 export interface Tables {
   readonly acl: AclTables;

@@ -2,19 +2,19 @@
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { AgentSelf } from '../http/index.ts';
-import { Announcer } from './announce.tsx';
-import { Dialogs, openDialog } from './dialogs.tsx';
-import { useLive } from './feed.ts';
+import { Dialogs, openDialog } from './components/dialogs.tsx';
+import { Announcer } from './components/live-region.tsx';
+import { useLive } from './data/live-query.ts';
 import { HostPage } from './pages/host.tsx';
 import { KvPage } from './pages/kv.tsx';
 import { NodePage, NodesPage } from './pages/nodes.tsx';
-import { OperatePage } from './pages/operate.tsx';
+import { OperatePage } from './pages/operations.tsx';
 import { kinds } from './pages/record-kinds.tsx';
 import { RecordsPage } from './pages/records.tsx';
 import { ServicePage } from './pages/service.tsx';
 import { ServicesPage } from './pages/services.tsx';
-import { SettingPage } from './pages/setting.tsx';
 import { TimelinePage } from './pages/timeline.tsx';
+import { SettingPage } from './pages/token.tsx';
 import { datacenter, go, parts, rawKey, to } from './router.ts';
 import { settings } from './settings.ts';
 

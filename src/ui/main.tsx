@@ -1,8 +1,8 @@
 /** Entry of the page. */
 import { render } from 'preact';
 import { App } from './app.tsx';
-import { openDialog } from './dialogs.tsx';
-import { listenToKeys } from './keyboard.ts';
+import { openDialog } from './components/dialogs.tsx';
+import { listenToKeys } from './keyboard-shortcuts.ts';
 import { go, whenGone } from './router.ts';
 
 render(<App />, document.body);

@@ -6,7 +6,7 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { BuildEngine, buildSkipReason } from '../engine/support/base-images.ts';
 import { engineSkipReason, type TestEngine } from '../engine/support/dockerd.ts';
-import { AgentProcess } from '../helpers/agent-process.ts';
+import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { freePort } from '../helpers/free-ports.mjs';
 import { browserSkipReason, openBrowser, openPage } from './support.ts';
 

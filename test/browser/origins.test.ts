@@ -2,7 +2,7 @@
 import { createServer, type Server } from 'node:http';
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { AgentProcess } from '../helpers/agent-process.ts';
+import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { freePort } from '../helpers/free-ports.mjs';
 import { browserSkipReason, openBrowser } from './support.ts';
 

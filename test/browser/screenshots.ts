@@ -1,6 +1,6 @@
 /** A host as people have them, with one service in trouble and one container that is not registered, as a picture. */
 import { startEngine } from '../engine/support/dockerd.ts';
-import { AgentProcess } from '../helpers/agent-process.ts';
+import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { freePort } from '../helpers/free-ports.mjs';
 import { openBrowser } from './support.ts';
 

@@ -6,9 +6,9 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { SeededRandom } from '../../src/sim/seeded-random.ts';
-import { AgentProcess } from '../helpers/agent-process.ts';
+import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { seedOr } from '../helpers/settings.ts';
+import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 
 const bundle = resolve(import.meta.dirname, '../../dist/portolan.js');
 const directory = mkdtempSync(join(tmpdir(), 'portolan-bad-'));

@@ -1,7 +1,7 @@
 // Connections that want little, slowly, or everything at once: others are served meanwhile, and nothing of them stays.
 import { connect, type Socket } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { AgentProcess } from '../helpers/agent-process.ts';
+import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { expectSound, HeapGauge, residentBytes } from './support/fuzz.ts';
 

@@ -7,14 +7,21 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, test } from 'vitest';
 import { createSerf, Keyring, lanProfile, type Serf } from '../../src/gossip/index.ts';
-import { encrypt } from '../../src/gossip/memberlist/encryption.ts';
-import { addCrc, compressMessage, makeCompound } from '../../src/gossip/memberlist/framing.ts';
-import { ack, decodeBody, encodeMessage, messageType, ping } from '../../src/gossip/memberlist/messages.ts';
-import { openPacket, type Security } from '../../src/gossip/memberlist/packet.ts';
+import { encrypt } from '../../src/gossip/memberlist/wire/encryption.ts';
+import { addCrc, compressMessage, makeCompound } from '../../src/gossip/memberlist/wire/framing.ts';
+import { ack, decodeBody, encodeMessage, messageType, ping } from '../../src/gossip/memberlist/wire/messages.ts';
+import { openPacket, type Security } from '../../src/gossip/memberlist/wire/packet.ts';
 import { encodeMessage as encodeSerf, messageType as serfType, userEvent } from '../../src/gossip/serf/messages.ts';
-import { SystemClock } from '../../src/node/system-clock.ts';
-import { SystemRandom } from '../../src/node/system-random.ts';
-import type { DatagramNetwork, Endpoint, Logger, Stream, StreamEvents, StreamNetwork } from '../../src/ports/index.ts';
+import type {
+  DatagramNetwork,
+  Endpoint,
+  Logger,
+  Stream,
+  StreamEvents,
+  StreamNetwork,
+} from '../../src/interfaces/index.ts';
+import { SystemClock } from '../../src/platform/system-clock.ts';
+import { SystemRandom } from '../../src/platform/system-random.ts';
 import { silentLogger } from '../helpers/logger.ts';
 import { Draw, expectLevel, fuzzLimitMs, fuzzRequests, fuzzSeed, trippedOver } from './support/fuzz.ts';
 

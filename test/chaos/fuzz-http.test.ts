@@ -1,7 +1,7 @@
 // Every route of the HTTP server under requests that are nearly right: each is answered in time, none trips the
 // program, and what they leave behind is gone when the records are.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { AgentProcess } from '../helpers/agent-process.ts';
+import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import {
   Draw,

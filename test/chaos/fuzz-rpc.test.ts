@@ -8,8 +8,11 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import { afterEach, describe, expect, test } from 'vitest';
 import { decodeShape, MsgpackError, type Shape } from '../../src/codec/index.ts';
 import { parseConsulServer } from '../../src/gossip/index.ts';
+import type { Metrics } from '../../src/interfaces/index.ts';
 import { CallError, consulMemberProtocol, type Member } from '../../src/model/index.ts';
-import type { Metrics } from '../../src/ports/index.ts';
+import { TcpNetwork } from '../../src/platform/net/tcp-network.ts';
+import { createTlsClient, createTlsServer } from '../../src/platform/net/tls-streams.ts';
+import { SystemClock } from '../../src/platform/system-clock.ts';
 import {
   DirectorySnapshotStore,
   FileStableStore,
@@ -18,6 +21,7 @@ import {
   SegmentedLog,
   suffrage,
 } from '../../src/raft/index.ts';
+import { createRouter } from '../../src/router/index.ts';
 import {
   createRpcClient,
   createRpcDialer,
@@ -30,25 +34,15 @@ import {
   RpcPool,
   serveSnapshot,
 } from '../../src/rpc/index.ts';
-import {
-  type CallServer,
-  callServerBy,
-  createRouter,
-  createServer,
-  insecureMethods,
-  MemoryLog,
-  serverMethods,
-} from '../../src/server/index.ts';
-import { createTlsClient, createTlsServer } from '../../src/node/tls-streams.ts';
-import { SystemClock } from '../../src/node/system-clock.ts';
-import { TcpNetwork } from '../../src/node/tcp-network.ts';
+import { type CallServer, callServerBy, insecureMethods, serverMethods } from '../../src/rpc/server-methods.ts';
+import { createServer, MemoryLog } from '../../src/server/index.ts';
 import { LanServers } from '../../src/server/lan-servers.ts';
-import { FaultyDisk } from '../../src/sim/faulty-disk.ts';
-import { SeededRandom } from '../../src/sim/seeded-random.ts';
-import { VirtualClock } from '../../src/sim/virtual-clock.ts';
 import { StateStore } from '../../src/state/index.ts';
 import { TestAuthority } from '../helpers/certificates.ts';
 import { silentLogger } from '../helpers/logger.ts';
+import { FaultyDisk } from '../helpers/sim/faulty-disk.ts';
+import { SeededRandom } from '../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../helpers/sim/virtual-clock.ts';
 import { type MemoryStream, record } from '../helpers/stream-pair.ts';
 import { Draw, expectLevel, fuzzLimitMs, fuzzRequests, fuzzSeed, trippedOver } from './support/fuzz.ts';
 import { absurdValue, bentConnection, bentRaft, connectionFrom, HostileServer } from './support/hostile-rpc.ts';

@@ -2,12 +2,12 @@
 // it likes. What the agent knows by itself it goes on telling, everything else fails and says so, and nothing piles up.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { consulServerTags, consulSettings, createSerf, lanProfile, type Serf } from '../../src/gossip/index.ts';
-import { SystemClock } from '../../src/node/system-clock.ts';
-import { SystemRandom } from '../../src/node/system-random.ts';
-import { TcpNetwork } from '../../src/node/tcp-network.ts';
-import { UdpNetwork } from '../../src/node/udp-network.ts';
-import type { Stream, StreamListener } from '../../src/ports/index.ts';
-import { AgentProcess } from '../helpers/agent-process.ts';
+import type { Stream, StreamListener } from '../../src/interfaces/index.ts';
+import { TcpNetwork } from '../../src/platform/net/tcp-network.ts';
+import { UdpNetwork } from '../../src/platform/net/udp-network.ts';
+import { SystemClock } from '../../src/platform/system-clock.ts';
+import { SystemRandom } from '../../src/platform/system-random.ts';
+import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { silentLogger } from '../helpers/logger.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import {

@@ -2,11 +2,11 @@
 // each history must be one that a single KV store could have told. PORTOLAN_HISTORIES asks for more of them,
 // PORTOLAN_SEED for the same faults and clients again, PORTOLAN_PEERS for servers of the other kind.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { Cluster, type Kind, type Member } from '../helpers/cluster.ts';
-import type { Random } from '../../src/ports/index.ts';
-import { SeededRandom } from '../../src/sim/seeded-random.ts';
-import { type Disk, Network } from '../helpers/namespaces.ts';
+import type { Random } from '../../src/interfaces/index.ts';
+import { Cluster, type Kind, type Member } from '../helpers/agents/cluster.ts';
+import { type Disk, Network } from '../helpers/agents/namespaces.ts';
 import { countFrom, seedOr } from '../helpers/settings.ts';
+import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { clusterNeeds, wantedKinds } from './support/cluster-kind.ts';
 import { createSession, playHistory } from './support/kv-clients.ts';
 import { kvModel, type KvOperation } from './support/kv-model.ts';

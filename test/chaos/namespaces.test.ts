@@ -1,11 +1,11 @@
 // The network that clusters of tests live in does what it says: cables are cut and mended, disks fill, and what a run
 // that was killed has left behind is removed by the next.
+import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { execFileSync, spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type Host, namespacesSkipReason, Network } from '../helpers/namespaces.ts';
+import { type Host, namespacesSkipReason, Network } from '../helpers/agents/namespaces.ts';
 
 const reason = namespacesSkipReason();
 if (reason !== undefined && process.env['CI'] === 'true') throw new Error(reason);

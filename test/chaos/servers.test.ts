@@ -4,12 +4,12 @@
 import { closeSync, openSync, readdirSync, readFileSync, readSync, statSync, writeFileSync, writeSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { SeededRandom } from '../../src/sim/seeded-random.ts';
-import { Cluster, type Kind, type Member, ports } from '../helpers/cluster.ts';
-import { Network } from '../helpers/namespaces.ts';
+import { Cluster, type Kind, type Member, ports } from '../helpers/agents/cluster.ts';
+import { Network } from '../helpers/agents/namespaces.ts';
+import { countFrom, seedOr } from '../helpers/settings.ts';
+import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { recordsOfServer, saveSnapshot } from '../helpers/snapshot-records.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { countFrom, seedOr } from '../helpers/settings.ts';
 import { clusterNeeds, wantedKinds } from './support/cluster-kind.ts';
 import { WriteLoad } from './support/write-load.ts';
 

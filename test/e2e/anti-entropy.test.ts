@@ -1,6 +1,6 @@
 // A registration that cannot be synced does not delay the other updates of its node.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { TestAgent } from '../helpers/test-agent.ts';
+import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { waitUntil } from '../helpers/wait.ts';
 
 let server: TestAgent;

@@ -1,6 +1,6 @@
 // A blocking query returns when an entry leaves its result.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { TestAgent, type TestResponse } from '../helpers/test-agent.ts';
+import { TestAgent, type TestResponse } from '../helpers/agents/test-agent.ts';
 
 let agent: TestAgent;
 

@@ -9,8 +9,8 @@ import { promisify } from 'node:util';
 import { Pkcs10CertificateRequestGenerator, SubjectAlternativeNameExtension } from '@peculiar/x509';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { encodeShape, shapes } from '../../src/codec/index.ts';
-import { bundle } from '../helpers/bundle.ts';
-import { TestAgent } from '../helpers/test-agent.ts';
+import { bundle } from '../helpers/agents/bundle.ts';
+import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { createPolicy, createToken, manage, managementSecret, primaryAcl, waitForStatus } from './support/tokens.ts';
 
 const recoverySecret = '0b6f5d0e-8a51-4c0c-b1d7-2f3e4a5b6c7d';

@@ -2,7 +2,7 @@
 import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { TestAgent, type TestAgentOptions } from '../helpers/test-agent.ts';
+import { TestAgent, type TestAgentOptions } from '../helpers/agents/test-agent.ts';
 import { waitUntil } from '../helpers/wait.ts';
 
 async function create(options: TestAgentOptions = {}): Promise<TestAgent> {

@@ -1,6 +1,6 @@
 // The agent warns at start when anyone on the network can use its API.
 import { expect, onTestFinished, test } from 'vitest';
-import { TestAgent } from '../helpers/test-agent.ts';
+import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { waitUntil } from '../helpers/wait.ts';
 
 test.each([

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { closeSync, existsSync, openSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { bundle } from '../helpers/bundle.ts';
-import { TestAgent } from '../helpers/test-agent.ts';
+import { bundle } from '../helpers/agents/bundle.ts';
+import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { waitUntil } from '../helpers/wait.ts';
 
 describe('an agent with a readable log', () => {

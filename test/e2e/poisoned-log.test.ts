@@ -2,11 +2,11 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { encodeMsgpack, type MsgpackValue } from '../../src/codec/index.ts';
-import { nodeDisk } from '../../src/node/disk.ts';
+import { nodeDisk } from '../../src/platform/fs/disk.ts';
 import { logTypes, SegmentedLog } from '../../src/raft/index.ts';
 import { type CommandName, commandNumbers } from '../../src/state/index.ts';
+import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { silentLogger } from '../helpers/logger.ts';
-import { TestAgent } from '../helpers/test-agent.ts';
 
 const router = (Destination: object) => ({ Kind: 'service-router', Name: 'web', Routes: [{ Destination }] });
 const node = (Node: string, rest: object = {}) => ({ Node, Address: '10.0.0.1', ...rest });

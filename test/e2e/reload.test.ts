@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { TestAgent } from '../helpers/test-agent.ts';
+import { TestAgent } from '../helpers/agents/test-agent.ts';
 
 const ports = { sidecar_min_port: 21_000, sidecar_max_port: 21_000 };
 const checkOf = (id: string) => ({ id: `on-${id}`, name: 'check', service_id: id, ttl: '10h' });

@@ -3,7 +3,7 @@ import { connect, type Socket } from 'node:net';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { encodeMsgpack, type MsgpackValue } from '../../src/codec/index.ts';
 import { selectors } from '../../src/rpc/index.ts';
-import { TestAgent } from '../helpers/test-agent.ts';
+import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { waitUntil } from '../helpers/wait.ts';
 
 const kib = 1024;

@@ -5,7 +5,7 @@
  */
 import { expect, test } from 'vitest';
 import { routePermissions } from '../../src/http/route-permissions.ts';
-import { SeededRandom } from '../../src/sim/seeded-random.ts';
+import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { Client } from './write-fuzz/client.ts';
 import { createCredentials } from './write-fuzz/credentials.ts';
 import { print, Report } from './write-fuzz/report.ts';

@@ -1,6 +1,6 @@
 // The main job, from outside: a real engine, a real agent process, HTTP and DNS.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { AgentProcess } from '../helpers/agent-process.ts';
+import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
 

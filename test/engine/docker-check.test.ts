@@ -2,12 +2,12 @@
 // `docker top` shows of the container afterwards.
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { type Checks, createChecks } from '../../src/checks/index.ts';
-import { SystemClock } from '../../src/node/system-clock.ts';
-import { SystemProcessRunner } from '../../src/node/process-runner.ts';
-import type { ExecResult } from '../../src/ports/index.ts';
-import { SeededRandom } from '../../src/sim/seeded-random.ts';
-import { recordingLogger, recordingMetrics } from '../unit/checks/support.ts';
+import type { ExecResult } from '../../src/interfaces/index.ts';
+import { SystemProcessRunner } from '../../src/platform/process-runner.ts';
+import { SystemClock } from '../../src/platform/system-clock.ts';
+import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../helpers/wait.ts';
+import { recordingLogger, recordingMetrics } from '../unit/checks/support.ts';
 import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
 import { realEngine, type RealEngine } from './support/real-engine.ts';
 

@@ -4,10 +4,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { DockerodeEngine } from '../../src/node/dockerode-engine.ts';
-import { engineEndpoint } from '../../src/node/engine-endpoint.ts';
-import { SystemClock } from '../../src/node/system-clock.ts';
-import { SystemRandom } from '../../src/node/system-random.ts';
+import { DockerodeEngine } from '../../src/platform/docker/dockerode-engine.ts';
+import { engineEndpoint } from '../../src/platform/docker/endpoint.ts';
+import { SystemClock } from '../../src/platform/system-clock.ts';
+import { SystemRandom } from '../../src/platform/system-random.ts';
 import { recordingLogger, recordingMetrics } from '../unit/checks/support.ts';
 import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
 

@@ -1,6 +1,6 @@
 // The engine port on a real engine: documents, events, replay, and what a daemon that dies does.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { EngineError, type EngineEvent } from '../../src/ports/index.ts';
+import { EngineError, type EngineEvent } from '../../src/interfaces/index.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
 import { realEngine, type RealEngine } from './support/real-engine.ts';

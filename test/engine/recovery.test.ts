@@ -1,9 +1,9 @@
 // What must hold after anything dies: the catalog equals the engine, nothing missing, no ghost. Every test ends by
 // comparing the two, so it fails on either side of the difference.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { SeededRandom } from '../../src/sim/seeded-random.ts';
-import { AgentProcess } from '../helpers/agent-process.ts';
+import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { seedOr } from '../helpers/settings.ts';
+import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
 

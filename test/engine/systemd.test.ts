@@ -1,13 +1,13 @@
 // The shipped unit under a real systemd, in a container that has this machine's programs: when it counts as started,
 // what a stop, a leave, a reload and a crash do, and that the agent works in its confinement.
 import { execFile } from 'node:child_process';
-import { copyFile, chmod, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { existsSync } from 'node:fs';
+import { copyFile, chmod, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { copyProgram } from '../helpers/copy-program.ts';
+import { copyProgram } from '../helpers/agents/copy-program.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { repository } from './support/base-images.ts';
 import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';

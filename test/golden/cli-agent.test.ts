@@ -4,8 +4,8 @@
 import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { aclCaptures } from './cli-acl-captures.ts';
-import { poolCaptures } from './cli-pool-captures.ts';
 import { captureDir, readCapture, withoutAgent } from './cli-capture.ts';
+import { poolCaptures } from './cli-pool-captures.ts';
 import { built, RecordedAgent, recordedOutcome } from './recorded-agent.ts';
 
 if (!built) console.log('golden/cli-agent: skipped, dist/portolan.js is not built (npm run build)');

@@ -1,7 +1,7 @@
 // A clock on which time passes by looking at it, as if what lies between two looks took long: so work lets others have
 // their turn in a test as it does on a busy agent. Everything but turns waits for virtual time.
-import type { Timer } from '../../src/ports/index.ts';
-import { VirtualClock } from '../../src/sim/virtual-clock.ts';
+import type { Timer } from '../../src/interfaces/index.ts';
+import { VirtualClock } from './sim/virtual-clock.ts';
 
 export class BusyClock extends VirtualClock {
   readonly #lookMs: number;

@@ -1,4 +1,4 @@
-import type { Logger, LogFields } from '../../src/ports/index.ts';
+import type { Logger, LogFields } from '../../src/interfaces/index.ts';
 
 /** A logger that says nothing. */
 export const silentLogger: Logger = {

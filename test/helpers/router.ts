@@ -1,10 +1,11 @@
-// A client agent's way to servers over the real network, as compose.ts puts it together.
-import { SystemClock } from '../../src/node/system-clock.ts';
-import { SystemRandom } from '../../src/node/system-random.ts';
-import { TcpNetwork } from '../../src/node/tcp-network.ts';
-import type { Logger, Metrics } from '../../src/ports/index.ts';
+// A client agent's way to servers over the real network, as composition-root.ts puts it together.
+import type { Logger, Metrics } from '../../src/interfaces/index.ts';
+import { TcpNetwork } from '../../src/platform/net/tcp-network.ts';
+import { SystemClock } from '../../src/platform/system-clock.ts';
+import { SystemRandom } from '../../src/platform/system-random.ts';
+import { createRouter, type Router, type RouterOptions } from '../../src/router/index.ts';
 import { createRpcClient, createRpcDialer, RpcPool } from '../../src/rpc/index.ts';
-import { callServerBy, createRouter, type Router, type RouterOptions, serverMethods } from '../../src/server/index.ts';
+import { callServerBy, serverMethods } from '../../src/rpc/server-methods.ts';
 import { silentLogger } from './logger.ts';
 
 export interface RoutedWorld {

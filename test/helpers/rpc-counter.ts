@@ -5,7 +5,7 @@
  */
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { decodeMsgpack, MsgpackStream } from '../../src/codec/index.ts';
-import { type Cluster, type Member, ports } from './cluster.ts';
+import { type Cluster, type Member, ports } from './agents/cluster.ts';
 
 const plainByte = 0x00;
 const yamuxByte = 0x04;

@@ -1,7 +1,7 @@
 /** What a server has applied, told so that two servers can be compared: its snapshot, decoded, in one order. */
 import { gunzipSync } from 'node:zlib';
 import { decodeMsgpack, MsgpackStream, type MsgpackValue, TarReader } from '../../src/codec/index.ts';
-import { ports, type Member } from './cluster.ts';
+import { ports, type Member } from './agents/cluster.ts';
 
 /** Largest record of a snapshot (bytes). */
 const recordBytesMax = 2 ** 30;

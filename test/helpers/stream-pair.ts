@@ -2,7 +2,7 @@
  * Two ends of a stream in memory. Bytes cross when somebody calls `step` (or at once with `immediate`), in pieces of a
  * size that the test picks; a paused end takes none, so its peer's queue fills. When both halves have ended it closes.
  */
-import type { Endpoint, Stream, StreamEvents } from '../../src/ports/index.ts';
+import type { Endpoint, Stream, StreamEvents } from '../../src/interfaces/index.ts';
 
 const queueMax = 1024 * 1024;
 

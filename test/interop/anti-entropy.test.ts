@@ -1,17 +1,17 @@
 // Anti-entropy with real servers: what our agent registers is what a real one would, byte for byte in the catalog;
 // nothing that is unchanged is written again, by either; what others change is repaired.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { createAliasSource } from '../../src/agent/alias-source.ts';
-import { AntiEntropy, type NodeIdentity } from '../../src/agent/anti-entropy.ts';
-import { LocalState } from '../../src/agent/local-state.ts';
-import { Registry } from '../../src/agent/registry.ts';
+import { createAliasSource } from '../../src/agent/local/alias-source.ts';
+import { AntiEntropy, type NodeIdentity } from '../../src/agent/local/anti-entropy.ts';
+import { LocalState } from '../../src/agent/local/local-state.ts';
+import { Registry } from '../../src/agent/local/registry.ts';
 import { createChecks } from '../../src/checks/index.ts';
 import { loadConfig } from '../../src/config/index.ts';
 import { type AgentDoor, createHttpServer, httpOptionDefaults } from '../../src/http/index.ts';
 import type { CallReply, NamedCaller } from '../../src/model/index.ts';
-import { SystemClock } from '../../src/node/system-clock.ts';
-import { SystemRandom } from '../../src/node/system-random.ts';
-import { SystemProcessRunner } from '../../src/node/process-runner.ts';
+import { SystemProcessRunner } from '../../src/platform/process-runner.ts';
+import { SystemClock } from '../../src/platform/system-clock.ts';
+import { SystemRandom } from '../../src/platform/system-random.ts';
 import { recordingLogger } from '../helpers/logger.ts';
 import { realRouter, type RoutedWorld } from '../helpers/router.ts';
 import { uncached } from '../helpers/uncached.ts';

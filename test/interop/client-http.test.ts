@@ -2,13 +2,14 @@
 // included, whose texts have come through a server.
 import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { agentAcl } from '../../src/agent/acl.ts';
 import { AgentCache } from '../../src/agent/agent-cache.ts';
-import { AgentTokens } from '../../src/agent/tokens.ts';
+import { agentAcl } from '../../src/agent/security/acl.ts';
+import { AgentTokens } from '../../src/agent/security/tokens.ts';
 import { type AgentDoor, createHttpServer, httpOptionDefaults, type HttpServer } from '../../src/http/index.ts';
-import { SystemClock } from '../../src/node/system-clock.ts';
-import { SystemRandom } from '../../src/node/system-random.ts';
-import { createRemoteResolver, type RouterOptions } from '../../src/server/index.ts';
+import { SystemClock } from '../../src/platform/system-clock.ts';
+import { SystemRandom } from '../../src/platform/system-random.ts';
+import { type RouterOptions } from '../../src/router/index.ts';
+import { createRemoteResolver } from '../../src/server/index.ts';
 import { silentLogger } from '../helpers/logger.ts';
 import { realRouter, type RoutedWorld } from '../helpers/router.ts';
 import { waitUntil } from '../helpers/wait.ts';

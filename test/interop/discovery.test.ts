@@ -1,13 +1,13 @@
 // HAProxy, Prometheus and dnsmasq, configured as their manuals say, find a service of Portolan, and lose the instance
 // whose check goes critical.
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createSocket } from 'node:dgram';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, get, type Server } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { decode, encode, type DecodedPacket, type RecordType } from 'dns-packet';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
-import { AgentProcess } from '../helpers/agent-process.ts';
+import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { debianClient, describeWith } from './support/clients.ts';
 import { Program } from './support/program.ts';

@@ -1,8 +1,8 @@
 // An agent that serves all addresses of a host with several: `dig` gets its answer from whichever it asks. It drops
 // answers from any other. Needs root: hosts are network namespaces.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { AgentProcess } from '../helpers/agent-process.ts';
-import { type Host, namespacesSkipReason, Network } from '../helpers/namespaces.ts';
+import { AgentProcess } from '../helpers/agents/agent-process.ts';
+import { type Host, namespacesSkipReason, Network } from '../helpers/agents/namespaces.ts';
 import { type Client, debianClient, describeWith } from './support/clients.ts';
 
 const ports = { http: 28_500, dns: 8600 } as const;

@@ -2,7 +2,7 @@
 // is cut off or takes a name that is taken is seen alike by all. PORTOLAN_SOAK_MS=600000 watches them longer in peace.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { suspicionMinMs } from '../../src/gossip/index.ts';
-import { type Host, namespacesSkipReason, Network } from '../helpers/namespaces.ts';
+import { type Host, namespacesSkipReason, Network } from '../helpers/agents/namespaces.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { ConsulPeer, hasProgram, type PeerMember, SerfPeer } from './support/gossip-peers.ts';
 import { type MemberConfig, OwnMember } from './support/own-member.ts';

@@ -8,8 +8,8 @@ import {
   primaryAcl,
   waitForStatus,
 } from '../e2e/support/tokens.ts';
+import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { freePorts } from '../helpers/free-ports.mjs';
-import { TestAgent } from '../helpers/test-agent.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { describeWith, realConsul } from './support/clients.ts';
 import { RealCluster } from './support/real-cluster.ts';

@@ -8,9 +8,9 @@ import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { MsgpackWriter, Shape } from '../../src/codec/index.ts';
 import { callShapes, serverCallShapes } from '../../src/model/wire/index.ts';
-import { SystemClock } from '../../src/node/system-clock.ts';
-import { TcpNetwork } from '../../src/node/tcp-network.ts';
-import { createTlsClient, createTlsServer } from '../../src/node/tls-streams.ts';
+import { TcpNetwork } from '../../src/platform/net/tcp-network.ts';
+import { createTlsClient, createTlsServer } from '../../src/platform/net/tls-streams.ts';
+import { SystemClock } from '../../src/platform/system-clock.ts';
 import {
   callOnce,
   createRpcClient,

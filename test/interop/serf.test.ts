@@ -15,10 +15,10 @@ import {
   serfSettings,
 } from '../../src/gossip/index.ts';
 import { memberStatus } from '../../src/model/index.ts';
-import { SystemClock } from '../../src/node/system-clock.ts';
-import { SystemRandom } from '../../src/node/system-random.ts';
-import { TcpNetwork } from '../../src/node/tcp-network.ts';
-import { UdpNetwork } from '../../src/node/udp-network.ts';
+import { TcpNetwork } from '../../src/platform/net/tcp-network.ts';
+import { UdpNetwork } from '../../src/platform/net/udp-network.ts';
+import { SystemClock } from '../../src/platform/system-clock.ts';
+import { SystemRandom } from '../../src/platform/system-random.ts';
 import { recordingLogger } from '../helpers/logger.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { ConsulPeer, hasProgram, type PeerMember, SerfPeer } from './support/gossip-peers.ts';

@@ -5,8 +5,8 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { clusterNeeds } from '../chaos/support/cluster-kind.ts';
-import { Cluster, type Member } from '../helpers/cluster.ts';
-import { Network } from '../helpers/namespaces.ts';
+import { Cluster, type Member } from '../helpers/agents/cluster.ts';
+import { Network } from '../helpers/agents/namespaces.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import {
   aclSettings,

@@ -4,8 +4,8 @@
 // a day. For PORTOLAN_SERVERS, PORTOLAN_SERVER_COUNT and PORTOLAN_PEERS see support/sidecar.ts.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { clusterNeeds } from '../chaos/support/cluster-kind.ts';
-import { Cluster, type Member } from '../helpers/cluster.ts';
-import { Network } from '../helpers/namespaces.ts';
+import { Cluster, type Member } from '../helpers/agents/cluster.ts';
+import { Network } from '../helpers/agents/namespaces.ts';
 import { RpcCounter } from '../helpers/rpc-counter.ts';
 import { countFrom } from '../helpers/settings.ts';
 import {

@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { clusterNeeds } from '../chaos/support/cluster-kind.ts';
 import { engineSkipReason, startEngine, type TestEngine } from '../engine/support/dockerd.ts';
-import { Cluster, type CommandResult, type Member } from '../helpers/cluster.ts';
-import { Network } from '../helpers/namespaces.ts';
+import { Cluster, type CommandResult, type Member } from '../helpers/agents/cluster.ts';
+import { Network } from '../helpers/agents/namespaces.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import {
   type CatalogService,

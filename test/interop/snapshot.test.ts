@@ -10,7 +10,7 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { decodeMsgpack, MsgpackStream, type MsgpackValue, TarReader, writeTar } from '../../src/codec/index.ts';
 import { SnapshotRestore, StateStore, writeSnapshot } from '../../src/state/index.ts';
-import { AgentProcess } from '../helpers/agent-process.ts';
+import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { differing } from '../unit/model/wire/differing.ts';
 import { describeWith, realConsul } from './support/clients.ts';

@@ -6,7 +6,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { AgentProcess } from '../helpers/agent-process.ts';
+import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { freePorts } from '../helpers/free-ports.mjs';
 import { Screen } from '../helpers/screen.ts';
 import { waitUntil } from '../helpers/wait.ts';

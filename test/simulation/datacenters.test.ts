@@ -1,12 +1,12 @@
 // A datacenter that copies another one while calls between them are lost and late and leaders change on both sides: when
 // that is over all servers of both have the same.
 import { expect, test } from 'vitest';
+import type { Random } from '../../src/interfaces/index.ts';
 import { emptyPolicy, emptyRole, emptyToken } from '../../src/model/index.ts';
-import type { Random } from '../../src/ports/index.ts';
-import { SeededRandom } from '../../src/sim/seeded-random.ts';
-import { VirtualClock } from '../../src/sim/virtual-clock.ts';
 import type { StateStore } from '../../src/state/index.ts';
 import { seedsOf } from '../helpers/settings.ts';
+import { SeededRandom } from '../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../helpers/sim/virtual-clock.ts';
 import { SimulatedDatacenter, type Weather } from './support/datacenter.ts';
 
 const second = 1000;

@@ -2,7 +2,7 @@
 // how to run that one alone; `PORTOLAN_SEEDS=n` runs that many.
 import { describe, expect, test } from 'vitest';
 import { suspicionMinMs } from '../../src/gossip/memberlist/index.ts';
-import { calmLink } from '../../src/sim/network.ts';
+import { calmLink } from '../helpers/sim/network.ts';
 import { Pool, type PoolMember, stateOf } from '../unit/gossip/memberlist/support.ts';
 import { forEachSeed, limitMs, seeds, soakSeeds, Watch } from './support/memberlist-runs.ts';
 

@@ -1,8 +1,8 @@
 // Clusters of servers under everything a seed can think of. PORTOLAN_SEEDS=100000 tries as many; PORTOLAN_SEED=n replays
 // one.
 import { describe, expect, test } from 'vitest';
-import { RaftCluster, type RaftClusterOptions, RaftViolation } from '../../src/sim/raft-cluster.ts';
 import { isOneSeed, seedsOf } from '../helpers/settings.ts';
+import { RaftCluster, type RaftClusterOptions, RaftViolation } from '../helpers/sim/raft-cluster.ts';
 
 /** Kinds of cluster take turns with the seeds. */
 function optionsOf(seed: number): RaftClusterOptions {

@@ -2,10 +2,10 @@
 // quiet time the backend holds exactly what runs. A failure names its seed; `PORTOLAN_SEED=n` runs that one alone.
 import { describe, expect, test } from 'vitest';
 import { createRegistrator, ownershipOf, type Registrator } from '../../src/registrator/index.ts';
-import { FakeEngine } from '../../src/sim/fake-engine.ts';
-import { SeededRandom } from '../../src/sim/seeded-random.ts';
-import { VirtualClock } from '../../src/sim/virtual-clock.ts';
 import { seedsOf } from '../helpers/settings.ts';
+import { FakeEngine } from '../helpers/sim/fake-engine.ts';
+import { SeededRandom } from '../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../helpers/sim/virtual-clock.ts';
 import { FakeBackend, noMetrics, optionsOf, silentLogger } from '../unit/registrator/support.ts';
 
 const seeds = seedsOf({ quick: 100, soak: 350 });

@@ -3,8 +3,8 @@
 import { describe, expect, test } from 'vitest';
 import { Keyring, type KeyResult } from '../../src/gossip/index.ts';
 import { memberStatus } from '../../src/model/index.ts';
-import type { LinkConditions } from '../../src/sim/network.ts';
 import { seedsOf } from '../helpers/settings.ts';
+import type { LinkConditions } from '../helpers/sim/network.ts';
 import { SerfCluster, type SimMember } from './support/serf-cluster.ts';
 
 const seeds = seedsOf({ quick: 8, soak: 20 });

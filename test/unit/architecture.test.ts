@@ -18,8 +18,10 @@ const floors: Readonly<Record<string, number>> = {
   registrator: 4,
   checks: 4,
   environment: 4,
-  client: 4,
+  'api-client': 4,
+  views: 4,
   server: 3,
+  router: 3,
   gossip: 2,
   raft: 2,
   state: 2,
@@ -27,14 +29,14 @@ const floors: Readonly<Record<string, number>> = {
   config: 1,
   codec: 1,
   model: 1,
-  ports: 0,
+  interfaces: 0,
   lib: 0,
 };
-const beside = new Set(['node', 'sim']);
+const beside = new Set(['platform']);
 /** Folders in which no socket, file, timer, global clock or global chance may appear. */
-const pure = new Set(['gossip', 'raft', 'state', 'rpc', 'config', 'codec', 'model', 'ports', 'lib', 'sim']);
+const pure = new Set(['gossip', 'raft', 'state', 'rpc', 'config', 'codec', 'model', 'interfaces', 'lib']);
 /** Files beside the folders' doors that may be imported from elsewhere, because they are doors of their own. */
-const compose = 'agent/compose.ts';
+const compose = 'agent/composition-root.ts';
 
 interface Import {
   readonly file: string;

@@ -1,9 +1,9 @@
 /** `acl auth-method`: whose word is taken for who logs in. */
 import { formatGoDurationMs } from '../../codec/index.ts';
-import { aclFlags, type AclMeta, field, metaFields, orMissing, show, shownAclFlags } from '../acl.ts';
 import { attempt, CliError, type CliIo, command, type FlagSpecs } from '../command.ts';
 import { loadText, parseJsonText } from '../input.ts';
-import { indentedJson } from '../json.ts';
+import { indentedJson } from '../json-output.ts';
+import { aclFlags, type AclMeta, field, metaFields, orMissing, show, shownAclFlags } from '../shared/acl.ts';
 
 interface AuthMethod extends AclMeta {
   readonly Name: string;

@@ -1,3 +1,4 @@
+import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 /** `acl binding-rule`: what those who log in by an auth method may do. */
 import {
   aclFlags,
@@ -9,8 +10,7 @@ import {
   orMissing,
   show,
   shownAclFlags,
-} from '../acl.ts';
-import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
+} from '../shared/acl.ts';
 
 interface BindingRule extends AclMeta {
   readonly ID: string;

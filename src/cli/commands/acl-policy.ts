@@ -1,8 +1,18 @@
-/** `acl policy`: named sets of rules. */
-import { aclFlags, aclKinds, type AclMeta, field, idOf, legacyRules, metaFields, show, shownAclFlags } from '../acl.ts';
-import { idleRules } from '../acl-rules.ts';
 import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 import { loadText } from '../input.ts';
+import { idleRules } from '../shared/acl-rules.ts';
+/** `acl policy`: named sets of rules. */
+import {
+  aclFlags,
+  aclKinds,
+  type AclMeta,
+  field,
+  idOf,
+  legacyRules,
+  metaFields,
+  show,
+  shownAclFlags,
+} from '../shared/acl.ts';
 
 export interface Policy extends AclMeta {
   readonly ID: string;

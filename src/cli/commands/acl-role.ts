@@ -1,3 +1,4 @@
+import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 /** `acl role`: named sets of policies and identities. */
 import {
   aclFlags,
@@ -17,8 +18,7 @@ import {
   show,
   shownAclFlags,
   templatedPolicies,
-} from '../acl.ts';
-import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
+} from '../shared/acl.ts';
 
 export interface Role extends Grants, AclMeta {
   readonly ID: string;

@@ -1,5 +1,5 @@
-import { serverFlags } from '../flags.ts';
 import { attempt, CliError, command } from '../command.ts';
+import { serverFlags } from '../flags.ts';
 
 /** Words of the command line and the API's. */
 const types: Readonly<Record<string, string>> = {

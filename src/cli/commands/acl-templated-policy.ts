@@ -1,8 +1,8 @@
-/** `acl templated-policy`: rules that only lack a name. */
-import { aclFlags, field, show, shownAclFlags, templateVariables, variableFlag } from '../acl.ts';
 import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 import { formatFlag, wantsJson } from '../flags.ts';
-import { writeJson } from '../json.ts';
+import { writeJson } from '../json-output.ts';
+/** `acl templated-policy`: rules that only lack a name. */
+import { aclFlags, field, show, shownAclFlags, templateVariables, variableFlag } from '../shared/acl.ts';
 import { formatPolicy, type Policy, policyFields } from './acl-policy.ts';
 
 interface Template {

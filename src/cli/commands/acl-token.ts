@@ -1,3 +1,4 @@
+import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 /** `acl token`: tokens by their accessor IDs. */
 import {
   aclFlags,
@@ -19,8 +20,7 @@ import {
   show,
   shownAclFlags,
   templatedPolicies,
-} from '../acl.ts';
-import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
+} from '../shared/acl.ts';
 import { formatPolicy, type Policy } from './acl-policy.ts';
 import { formatRole, type Role } from './acl-role.ts';
 

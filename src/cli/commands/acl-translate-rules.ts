@@ -1,7 +1,7 @@
-import { legacyRules, translateRules } from '../acl.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { serverFlags } from '../flags.ts';
 import { loadText } from '../input.ts';
+import { legacyRules, translateRules } from '../shared/acl.ts';
 
 export const aclTranslateRules = command({
   name: 'acl translate-rules',

@@ -1,8 +1,8 @@
 import { attempt, command, expectNoArgs } from '../command.ts';
-import { datacenterStates } from '../datacenter-states.ts';
 import { formatFlag, serverFlags, wantsJson } from '../flags.ts';
-import { writeJson } from '../json.ts';
-import { formatTable } from '../text.ts';
+import { writeJson } from '../json-output.ts';
+import { datacenterStates } from '../shared/datacenter-status.ts';
+import { formatTable } from '../terminal-text.ts';
 
 export const catalogDatacenters = command({
   name: 'catalog datacenters',

@@ -1,8 +1,8 @@
 import type { NodeService } from '../../model/index.ts';
 import { attempt, command, expectNoArgs } from '../command.ts';
 import { formatFlag, namespaceFlag, serverFlags, wantsJson } from '../flags.ts';
-import { writeJson } from '../json.ts';
-import { byBytes, formatTable } from '../text.ts';
+import { writeJson } from '../json-output.ts';
+import { byBytes, formatTable } from '../terminal-text.ts';
 import { nodeMetaQuery } from './catalog-nodes.ts';
 
 /** Room behind the names of `-tags`, columns; wider than in other tables, as the reference program prints it. */

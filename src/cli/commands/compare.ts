@@ -1,7 +1,7 @@
-import { createHttpBackend } from '../../client/index.ts';
-import { createLogger } from '../../node/logger.ts';
-import { SystemClock } from '../../node/system-clock.ts';
-import { sleep } from '../../ports/index.ts';
+import { createHttpBackend } from '../../api-client/index.ts';
+import { sleep } from '../../interfaces/index.ts';
+import { createLogger } from '../../platform/log/logger.ts';
+import { SystemClock } from '../../platform/system-clock.ts';
 import {
   byCause,
   causeOf,
@@ -10,11 +10,11 @@ import {
   createSurveyor,
   type Difference,
 } from '../../registrator/index.ts';
-import { causeText, othersText, verdictOf } from '../comparison-text.ts';
 import { CliError, command, expectNoArgs } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../flags.ts';
-import { writeJson } from '../json.ts';
-import { mappingFlags, registratorWorld } from '../registrator-flags.ts';
+import { writeJson } from '../json-output.ts';
+import { causeText, othersText, verdictOf } from '../shared/compare-output.ts';
+import { mappingFlags, registratorWorld } from '../shared/registrator-flags.ts';
 
 /** A client cannot tell the two apart, it can, there is no answer. */
 const exitCodes = { same: 0, different: 1, silent: 2 } as const;

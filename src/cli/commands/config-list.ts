@@ -1,6 +1,6 @@
 import { attempt, CliError, command } from '../command.ts';
 import { formatFlag, namespaceFlag, serverFlags, wantsJson } from '../flags.ts';
-import { writeJson } from '../json.ts';
+import { writeJson } from '../json-output.ts';
 
 export const configList = command({
   name: 'config list',

@@ -1,6 +1,6 @@
 import { attempt, CliError, command } from '../command.ts';
 import { namespaceFlag, serverFlags } from '../flags.ts';
-import { writeJson } from '../json.ts';
+import { writeJson } from '../json-output.ts';
 
 export const configRead = command({
   name: 'config read',

@@ -1,5 +1,5 @@
+import { UnexpectedResponseError } from '../../api-client/index.ts';
 import { GoJsonError, HclError, type HclValue, isJsonInHcl, parseHclOrJson } from '../../codec/index.ts';
-import { UnexpectedResponseError } from '../../client/index.ts';
 import { isConfigEntryKind, serviceIntentionsKind, unknownKindText } from '../../model/index.ts';
 import { CliError, command } from '../command.ts';
 import { namespaceFlag, serverFlags, uint64Flag } from '../flags.ts';

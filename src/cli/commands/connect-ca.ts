@@ -2,7 +2,7 @@
 import { attempt, CliError, command, expectNoArgs } from '../command.ts';
 import { serverFlags } from '../flags.ts';
 import { parseJsonText, readTextFile } from '../input.ts';
-import { indentedJson } from '../json.ts';
+import { indentedJson } from '../json-output.ts';
 
 const path = '/v1/connect/ca/configuration';
 

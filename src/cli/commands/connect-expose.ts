@@ -1,7 +1,7 @@
-import { UnexpectedResponseError } from '../../client/index.ts';
+import { UnexpectedResponseError } from '../../api-client/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { namespaceFlag, serverFlags } from '../flags.ts';
-import { findIntention } from '../intention.ts';
+import { findIntention } from '../shared/intention.ts';
 
 interface IngressService {
   readonly Name: string;

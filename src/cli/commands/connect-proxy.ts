@@ -2,7 +2,7 @@
  * `connect envoy` and `connect proxy` find out which proxy is meant, and end there: Portolan runs no proxies and speaks
  * no xDS. That much is said here instead of "unknown command", with what to do about it.
  */
-import type { AgentClient } from '../../client/index.ts';
+import type { AgentClient } from '../../api-client/index.ts';
 import { CliError, command, type FlagSpecs } from '../command.ts';
 import { clientFlags, namespaceFlag, serverFlags } from '../flags.ts';
 

@@ -11,13 +11,13 @@ import {
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { gzipSync } from 'node:zlib';
-import { type AgentClient, goFileError } from '../../client/index.ts';
+import { type AgentClient, goFileError } from '../../api-client/index.ts';
 import { formatGoDurationMs, writeTar } from '../../codec/index.ts';
-import { SystemClock } from '../../node/system-clock.ts';
-import { type Clock, sleep } from '../../ports/index.ts';
+import { type Clock, sleep } from '../../interfaces/index.ts';
+import { SystemClock } from '../../platform/system-clock.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { clientFlags } from '../flags.ts';
-import { indentedJson } from '../json.ts';
+import { indentedJson } from '../json-output.ts';
 
 const durationMsDefault = 120_000;
 const intervalMsDefault = 30_000;

@@ -1,15 +1,15 @@
-import type { AgentClient } from '../../client/index.ts';
+import type { AgentClient } from '../../api-client/index.ts';
 import { collectDoctorReport, type DoctorSettings, formatDoctor } from '../../environment/index.ts';
 import { type Member, memberStatus } from '../../model/index.ts';
-import { DockerodeEngine } from '../../node/dockerode-engine.ts';
-import { engineEndpoint } from '../../node/engine-endpoint.ts';
-import { createProbePorts } from '../../node/environment-probes.ts';
-import { createLogger } from '../../node/logger.ts';
-import { SystemClock } from '../../node/system-clock.ts';
-import { SystemRandom } from '../../node/system-random.ts';
+import { DockerodeEngine } from '../../platform/docker/dockerode-engine.ts';
+import { engineEndpoint } from '../../platform/docker/endpoint.ts';
+import { createProbePorts } from '../../platform/environment-probes.ts';
+import { createLogger } from '../../platform/log/logger.ts';
+import { SystemClock } from '../../platform/system-clock.ts';
+import { SystemRandom } from '../../platform/system-random.ts';
 import { command, expectNoArgs, settle } from '../command.ts';
 import { clientFlags, formatFlag, oneOf, wantsJson } from '../flags.ts';
-import { noMetrics } from '../registrator-flags.ts';
+import { noMetrics } from '../shared/registrator-flags.ts';
 
 /** Ports of an agent that nobody configured otherwise. */
 const portDefaults = { serfLan: 8301, serfWan: 8302, server: 8300 } as const;

@@ -1,7 +1,7 @@
-import { RemoteExecution, type RemoteNews } from '../../client/index.ts';
+import { RemoteExecution, type RemoteNews } from '../../api-client/index.ts';
 import { compileGoRegexp } from '../../codec/index.ts';
-import { SystemClock } from '../../node/system-clock.ts';
-import { sleep } from '../../ports/index.ts';
+import { sleep } from '../../interfaces/index.ts';
+import { SystemClock } from '../../platform/system-clock.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { serverFlags } from '../flags.ts';
 import { readData } from '../input.ts';

@@ -1,4 +1,4 @@
-import { UnexpectedResponseError } from '../../client/index.ts';
+import { UnexpectedResponseError } from '../../api-client/index.ts';
 import { attempt, CliError, command, expectNoArgs } from '../command.ts';
 import { clientFlags } from '../flags.ts';
 

@@ -1,7 +1,7 @@
 import { attempt, CliError, command } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../flags.ts';
-import { writeJson } from '../json.ts';
-import { byBytes } from '../text.ts';
+import { writeJson } from '../json-output.ts';
+import { byBytes } from '../terminal-text.ts';
 
 type Stats = Readonly<Record<string, Readonly<Record<string, string>>>>;
 

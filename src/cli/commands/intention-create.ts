@@ -2,7 +2,7 @@ import type { Intention } from '../../model/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { serverFlags } from '../flags.ts';
 import { fieldOf, parseJsonText, readTextFile } from '../input.ts';
-import { describeIntention, findIntention } from '../intention.ts';
+import { describeIntention, findIntention } from '../shared/intention.ts';
 
 export const intentionCreate = command({
   name: 'intention create',

@@ -1,6 +1,6 @@
 import { attempt, command } from '../command.ts';
 import { serverFlags } from '../flags.ts';
-import { intentionId } from '../intention.ts';
+import { intentionId } from '../shared/intention.ts';
 
 export const intentionDelete = command({
   name: 'intention delete',

@@ -1,9 +1,9 @@
 import type { Intention } from '../../model/index.ts';
 import { attempt, command } from '../command.ts';
 import { formatFlag, serverFlags, wantsJson } from '../flags.ts';
-import { intentionId } from '../intention.ts';
-import { writeJson } from '../json.ts';
-import { formatTable } from '../text.ts';
+import { writeJson } from '../json-output.ts';
+import { intentionId } from '../shared/intention.ts';
+import { formatTable } from '../terminal-text.ts';
 
 export const intentionGet = command({
   name: 'intention get',

@@ -1,8 +1,8 @@
 import type { Intention } from '../../model/index.ts';
 import { attempt, command } from '../command.ts';
 import { formatFlag, serverFlags, wantsJson } from '../flags.ts';
-import { writeJson } from '../json.ts';
-import { formatTable } from '../text.ts';
+import { writeJson } from '../json-output.ts';
+import { formatTable } from '../terminal-text.ts';
 
 export const intentionList = command({
   name: 'intention list',

@@ -1,8 +1,8 @@
 import type { Intention } from '../../model/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { formatFlag, serverFlags, wantsJson } from '../flags.ts';
-import { describeIntention } from '../intention.ts';
-import { writeJson } from '../json.ts';
+import { writeJson } from '../json-output.ts';
+import { describeIntention } from '../shared/intention.ts';
 
 export const intentionMatch = command({
   name: 'intention match',

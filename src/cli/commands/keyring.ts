@@ -1,7 +1,7 @@
-import type { AgentClient } from '../../client/index.ts';
+import type { AgentClient } from '../../api-client/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../flags.ts';
-import { writeJson } from '../json.ts';
+import { writeJson } from '../json-output.ts';
 
 const path = '/v1/operator/keyring';
 /** Most members that pass an answer on. */

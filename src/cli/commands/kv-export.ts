@@ -1,7 +1,7 @@
 import { encodeGoJsonString } from '../../codec/index.ts';
 import { attempt, command } from '../command.ts';
 import { namespaceFlag, serverFlags } from '../flags.ts';
-import { type KvEntry, optionalKey, readKv } from '../kv.ts';
+import { type KvEntry, optionalKey, readKv } from '../shared/kv.ts';
 
 export const kvExport = command({
   name: 'kv export',

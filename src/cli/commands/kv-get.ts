@@ -1,7 +1,7 @@
 import { attempt, CliError, command } from '../command.ts';
 import { formatFlag, namespaceFlag, serverFlags, wantsJson } from '../flags.ts';
-import { writeJson } from '../json.ts';
-import { type KvEntry, optionalKey, readKv } from '../kv.ts';
+import { writeJson } from '../json-output.ts';
+import { type KvEntry, optionalKey, readKv } from '../shared/kv.ts';
 
 /** Room behind the names of `-detailed`, columns. */
 const detailGap = 6;

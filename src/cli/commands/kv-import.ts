@@ -2,7 +2,7 @@ import { decodeGoBase64 } from '../../codec/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { namespaceFlag, serverFlags } from '../flags.ts';
 import { fieldOf, loadText, parseJsonText } from '../input.ts';
-import { writeKv } from '../kv.ts';
+import { writeKv } from '../shared/kv.ts';
 
 interface ImportEntry {
   readonly key: string;

@@ -2,7 +2,7 @@ import { decodeGoBase64 } from '../../codec/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { namespaceFlag, serverFlags, uint64Flag } from '../flags.ts';
 import { readData } from '../input.ts';
-import { writeKv } from '../kv.ts';
+import { writeKv } from '../shared/kv.ts';
 
 export const kvPut = command({
   name: 'kv put',

@@ -1,8 +1,8 @@
-import { acquireLock, type HeldLock, lockKey } from '../../client/index.ts';
-import { SystemClock } from '../../node/system-clock.ts';
-import { type Child, startChild } from '../child.ts';
+import { acquireLock, type HeldLock, lockKey } from '../../api-client/index.ts';
+import { SystemClock } from '../../platform/system-clock.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { serverFlags } from '../flags.ts';
+import { type Child, startChild } from '../shared/child-process.ts';
 
 /** Time a child has to end after SIGTERM, ms. */
 const killGraceMs = 5000;

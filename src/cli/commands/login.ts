@@ -1,5 +1,5 @@
 import { renameSync, writeFileSync } from 'node:fs';
-import { goFileError } from '../../client/index.ts';
+import { goFileError } from '../../api-client/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { namespaceFlag, serverFlags } from '../flags.ts';
 import { readTextFile } from '../input.ts';

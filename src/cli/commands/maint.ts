@@ -1,8 +1,8 @@
 import { type HealthCheck, nodeMaintenanceCheckId, serviceMaintenanceCheckPrefix } from '../../model/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../flags.ts';
-import { writeJson } from '../json.ts';
-import { byBytes } from '../text.ts';
+import { writeJson } from '../json-output.ts';
+import { byBytes } from '../terminal-text.ts';
 
 export const maint = command({
   name: 'maint',

@@ -1,11 +1,11 @@
+import type { AgentClient } from '../../api-client/index.ts';
 import { hostPort } from '../../lib/index.ts';
 import { type Member, memberStatus } from '../../model/index.ts';
-import type { AgentClient } from '../../client/index.ts';
 import { attempt, CliError, command } from '../command.ts';
-import type { DatacenterState } from '../datacenter-states.ts';
 import { clientFlags, formatFlag, wantsJson } from '../flags.ts';
-import { writeJson } from '../json.ts';
-import { byBytes, formatTable, paint } from '../text.ts';
+import { writeJson } from '../json-output.ts';
+import type { DatacenterState } from '../shared/datacenter-status.ts';
+import { byBytes, formatTable, paint } from '../terminal-text.ts';
 
 /** Exit code when no member matches: scripts wait for a member by it. */
 const noneExitCode = 2;
@@ -100,7 +100,7 @@ export const members = command({
 });
 
 async function statusFilter(pattern: string): Promise<(status: string) => boolean> {
-  const { compileStatus } = await import('../status-pattern.ts');
+  const { compileStatus } = await import('../shared/member-status-pattern.ts');
   try {
     return compileStatus(pattern);
   } catch (error) {
@@ -111,7 +111,7 @@ async function statusFilter(pattern: string): Promise<(status: string) => boolea
 /** undefined from an agent of Consul: its members are listed all the same. */
 async function statesOf(client: AgentClient): Promise<readonly DatacenterState[] | undefined> {
   // Few ask for it, and the command is to start quickly.
-  const { datacenterStates } = await import('../datacenter-states.ts');
+  const { datacenterStates } = await import('../shared/datacenter-status.ts');
   return await datacenterStates(client).catch(() => undefined);
 }
 

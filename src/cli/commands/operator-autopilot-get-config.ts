@@ -1,7 +1,7 @@
-import { type AutopilotSettings, autopilotPath } from '../autopilot.ts';
 import { attempt, command } from '../command.ts';
 import { formatFlag, serverFlags, wantsJson } from '../flags.ts';
-import { writeJson } from '../json.ts';
+import { writeJson } from '../json-output.ts';
+import { type AutopilotSettings, autopilotPath } from '../shared/autopilot.ts';
 
 export const operatorAutopilotGetConfig = command({
   name: 'operator autopilot get-config',

@@ -1,7 +1,7 @@
 import { encodeGoJson, formatGoDurationMs } from '../../codec/index.ts';
-import { type AutopilotSettings, autopilotPath } from '../autopilot.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { serverFlags } from '../flags.ts';
+import { type AutopilotSettings, autopilotPath } from '../shared/autopilot.ts';
 
 export const operatorAutopilotSetConfig = command({
   name: 'operator autopilot set-config',

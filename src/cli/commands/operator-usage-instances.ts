@@ -1,7 +1,7 @@
 import { attempt, command } from '../command.ts';
 import { formatFlag, serverFlags, wantsJson } from '../flags.ts';
-import { writeJson } from '../json.ts';
-import { formatTable } from '../text.ts';
+import { writeJson } from '../json-output.ts';
+import { formatTable } from '../terminal-text.ts';
 
 interface Usage {
   readonly Services: number;

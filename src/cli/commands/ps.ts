@@ -1,4 +1,6 @@
-import { shell } from '../../ui/index.ts';
+import { shell } from '../../views/index.ts';
+import { CliError, command } from '../command.ts';
+import { clientFlags, formatFlag, wantsJson } from '../flags.ts';
 import {
   containerPage,
   hostPage,
@@ -9,10 +11,8 @@ import {
   rowData,
   whyNoAnswer,
   write,
-} from '../coast/index.ts';
-import { CliError, command } from '../command.ts';
-import { clientFlags, formatFlag, wantsJson } from '../flags.ts';
-import { writeJson } from '../json.ts';
+} from '../host-view/index.ts';
+import { writeJson } from '../json-output.ts';
 
 /** All pass, something does not, there is no answer. */
 const exitCodes = { well: 0, trouble: 1, silent: 2 } as const;

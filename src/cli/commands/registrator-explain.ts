@@ -3,17 +3,17 @@ import {
   AgentConnectionError,
   createHttpBackend,
   UnexpectedResponseError,
-} from '../../client/index.ts';
+} from '../../api-client/index.ts';
 import { parseGoDurationMs } from '../../codec/index.ts';
 import { type RegistratorConfig, registratorConfig } from '../../config/index.ts';
 import type { RegistratorView } from '../../http/index.ts';
-import { createLogger } from '../../node/logger.ts';
-import { SystemClock } from '../../node/system-clock.ts';
+import { createLogger } from '../../platform/log/logger.ts';
+import { SystemClock } from '../../platform/system-clock.ts';
 import { createRegistrator, type Explanation, formatExplanation } from '../../registrator/index.ts';
 import { attempt, CliError, type CliIo, command, type ValuesOf } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../flags.ts';
-import { writeJson } from '../json.ts';
-import { mappingFlags, noMetrics, registratorWorld } from '../registrator-flags.ts';
+import { writeJson } from '../json-output.ts';
+import { mappingFlags, noMetrics, registratorWorld } from '../shared/registrator-flags.ts';
 
 /** An agent that lists thousands of containers takes a while; one that says nothing at all is not waited for, ms. */
 const agentTimeoutMs = 20_000;

@@ -1,11 +1,11 @@
-import { AgentClient, type ClientFlags, createHttpBackend, resolveClientOptions } from '../../client/index.ts';
-import { createLogger } from '../../node/logger.ts';
-import { type Logger, logLevels, sleep } from '../../ports/index.ts';
+import { AgentClient, type ClientFlags, createHttpBackend, resolveClientOptions } from '../../api-client/index.ts';
+import { type Logger, logLevels, sleep } from '../../interfaces/index.ts';
+import { createLogger } from '../../platform/log/logger.ts';
+import { SystemClock } from '../../platform/system-clock.ts';
 import { createRegistrator } from '../../registrator/index.ts';
 import { CliError, type CliIo, command, settle } from '../command.ts';
 import { oneOf } from '../flags.ts';
-import { mappingFlags, noMetrics, registratorWorld } from '../registrator-flags.ts';
-import { SystemClock } from '../../node/system-clock.ts';
+import { mappingFlags, noMetrics, registratorWorld } from '../shared/registrator-flags.ts';
 import { writeVersion } from './version.ts';
 
 /** Exit code of a wrong command line, as the reference program has it. */

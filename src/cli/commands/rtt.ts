@@ -1,7 +1,7 @@
 import { coordinateDistance, type Coordinate } from '../../model/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../flags.ts';
-import { writeJson } from '../json.ts';
+import { writeJson } from '../json-output.ts';
 
 interface NodeAt {
   readonly Node: string;

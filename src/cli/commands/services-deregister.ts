@@ -1,6 +1,6 @@
 import { attempt, CliError, command } from '../command.ts';
 import { namespaceFlag, serverFlags } from '../flags.ts';
-import { servicesFromFiles } from '../config-paths.ts';
+import { servicesFromFiles } from '../shared/service-files.ts';
 
 export const servicesDeregister = command({
   name: 'services deregister',

@@ -1,12 +1,12 @@
 /** `snapshot`: all state of the servers in a file. */
 import { createWriteStream, readFileSync, renameSync, rmSync } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
-import { goFileError } from '../../client/index.ts';
+import { goFileError } from '../../api-client/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { formatFlag, serverFlags, wantsJson } from '../flags.ts';
-import { writeJson } from '../json.ts';
-import { checkReadable, verifySnapshot } from '../snapshot-archive.ts';
-import { formatTable } from '../text.ts';
+import { writeJson } from '../json-output.ts';
+import { checkReadable, verifySnapshot } from '../shared/snapshot-archive.ts';
+import { formatTable } from '../terminal-text.ts';
 
 const path = '/v1/snapshot';
 /** A large state takes its time to be restored; longer than this is a dead peer, ms. */

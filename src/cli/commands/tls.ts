@@ -1,11 +1,11 @@
 /** `tls`: certificates for agents, signed by an authority of one's own. Needs no agent. */
 import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { goFileError } from '../../client/index.ts';
+import { goFileError } from '../../api-client/index.ts';
 import { makeCertificate } from '../../codec/index.ts';
 import { parseIp } from '../../config/index.ts';
-import { SystemClock } from '../../node/system-clock.ts';
-import { SystemRandom } from '../../node/system-random.ts';
+import { SystemClock } from '../../platform/system-clock.ts';
+import { SystemRandom } from '../../platform/system-random.ts';
 import { CliError, command } from '../command.ts';
 
 const dayMs = 24 * 3600 * 1000;

@@ -1,7 +1,7 @@
-import { SystemClock } from '../../node/system-clock.ts';
-import { marksFor, readHost, whyNoAnswer, write } from '../coast/index.ts';
+import { SystemClock } from '../../platform/system-clock.ts';
 import { CliError, command, expectNoArgs } from '../command.ts';
 import { clientFlags } from '../flags.ts';
+import { marksFor, readHost, whyNoAnswer, write } from '../host-view/index.ts';
 import {
   drawScreen,
   firstState,

@@ -1,5 +1,5 @@
 import { type AgentFlags, ConfigError, configFormats, type LoadedConfig, withPlace } from '../../config/index.ts';
-import { readConfig } from '../../node/config-sources.ts';
+import { readConfig } from '../../platform/fs/config-sources.ts';
 import { CliError, command } from '../command.ts';
 
 export const validate = command({

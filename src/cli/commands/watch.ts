@@ -1,9 +1,9 @@
-import { askWatch, followWatch, watchPlan } from '../../client/index.ts';
-import { SystemClock } from '../../node/system-clock.ts';
-import { startChild } from '../child.ts';
+import { askWatch, followWatch, watchPlan } from '../../api-client/index.ts';
+import { SystemClock } from '../../platform/system-clock.ts';
 import { attempt, CliError, command, settle } from '../command.ts';
 import { serverFlags } from '../flags.ts';
-import { writeJson } from '../json.ts';
+import { writeJson } from '../json-output.ts';
+import { startChild } from '../shared/child-process.ts';
 
 export const watch = command({
   name: 'watch',

@@ -2,7 +2,7 @@
  * The screen of `top`: the coast, and why its selected line is as it is, below or beside it. Pure: a state and a size in, a
  * line for each row out.
  */
-import { clockOf } from '../../ui/index.ts';
+import { clockOf } from '../../views/index.ts';
 import {
   type Coast,
   cutLine,
@@ -14,7 +14,7 @@ import {
   say,
   timeline,
   widthOfLine,
-} from '../coast/index.ts';
+} from '../host-view/index.ts';
 import { listingOf, shownOf, type TopState } from './state.ts';
 
 export interface ScreenOptions {

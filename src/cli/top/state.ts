@@ -1,7 +1,7 @@
 /** What `top` shows and what keys do to it. Pure: a state and a key in, a state and what to do out. */
-import { curlLine, digLine } from '../../ui/index.ts';
-import { type Host, printable } from '../coast/index.ts';
-import { type Cluster, hostListing, type Listing, nodesListing, servicesListing } from './listing.ts';
+import { curlLine, digLine } from '../../views/index.ts';
+import { type Host, printable } from '../host-view/index.ts';
+import { type Cluster, hostListing, type Listing, nodesListing, servicesListing } from './table-rows.ts';
 
 export interface TopState {
   readonly host: Host;

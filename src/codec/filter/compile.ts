@@ -4,10 +4,9 @@
  * element matches, negated operators included.
  */
 import { unreachable } from '../../lib/index.ts';
-import { compileGoRegexp, type GoRegexpBudget, GoRegexpBudgetError } from '../go-regexp.ts';
+import { compileGoRegexp, type GoRegexpBudget, GoRegexpBudgetError } from '../go/regexp.ts';
 import type { FilterField, FilterFields } from './fields.ts';
-import type { FilterTree, MatchOperator } from './syntax.ts';
-import { FilterError, parseFilter } from './syntax.ts';
+import { FilterError, type FilterTree, type MatchOperator, parseFilter } from './syntax.ts';
 
 /**
  * What the regular expressions of one filter may cost over all its records, in instructions: about half a second. The

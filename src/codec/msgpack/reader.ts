@@ -4,7 +4,7 @@
  * against the bytes that are there before anything is made.
  */
 import { MsgpackError, MsgpackRangeError, MsgpackTruncated } from './error.ts';
-import { recentText, recentTextBytesMax } from './recent-texts.ts';
+import { recentText, recentTextBytesMax } from './string-cache.ts';
 
 /**
  * Places for values (items, pairs, fields) that any input may fill, and one for so many bytes of it on top. The fullest

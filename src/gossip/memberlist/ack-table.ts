@@ -2,7 +2,7 @@
  * Who waits for the answer to which ping. Acks match by sequence number, the first one wins, and an entry ends with its
  * time.
  */
-import type { Clock, Timer } from '../../ports/index.ts';
+import type { Clock, Timer } from '../../interfaces/index.ts';
 
 interface Waiting {
   readonly onAck: (payload: Uint8Array) => void;

@@ -3,7 +3,7 @@
  * the logarithm of the pool and is then forgotten. What was told least goes first; among equals the longest that still
  * fits, so that packets are full.
  */
-import { retransmitLimit } from './formulas.ts';
+import { retransmitLimit } from './scaling-formulas.ts';
 
 export interface BroadcastOptions {
   /** A newer message of the same name replaces this one (memberlist: the node it is about). */

@@ -3,7 +3,7 @@
  * is time, alive ones first because they save members. Full queues drop what is new, and no sender may fill more than
  * its share of either, so one that floods us crowds out itself.
  */
-import type { Clock, Timer } from '../../ports/index.ts';
+import type { Clock, Timer } from '../../interfaces/index.ts';
 
 /** Messages handled in one go; then sockets and timers get their turn. */
 const batchSize = 256;

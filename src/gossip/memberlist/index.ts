@@ -1,9 +1,9 @@
-export { addressBytesOf } from './address.ts';
+export { addressBytesOf } from './wire/address.ts';
 export { BroadcastQueue, type BroadcastOptions, type BroadcastQueueOptions } from './broadcast-queue.ts';
-export { pushPullScaledMs, retransmitLimit, suspicionMinMs, suspicionRemainingMs } from './formulas.ts';
+export { pushPullScaledMs, retransmitLimit, suspicionMinMs, suspicionRemainingMs } from './scaling-formulas.ts';
 export { Keyring, KeyringError } from './keyring.ts';
 export { createMemberlist } from './memberlist.ts';
-export { lanProfile, localProfile, type MemberlistProfile, wanProfile } from './profiles.ts';
+export { lanProfile, localProfile, type MemberlistProfile, wanProfile } from './timing-profiles.ts';
 export {
   type JoinResult,
   type Memberlist,

@@ -3,10 +3,10 @@
  * shuffled round in which they are probed. Nothing here walks all of them per packet.
  */
 import { encodeShape } from '../../codec/index.ts';
-import type { Random } from '../../ports/index.ts';
-import { pushPullNode } from './messages.ts';
+import type { Random } from '../../interfaces/index.ts';
 import type { Suspicion } from './suspicion.ts';
 import type { MemberlistMember, MemberState } from './types.ts';
+import { pushPullNode } from './wire/messages.ts';
 
 /** Numbers of the states on the wire. */
 export const stateNumbers: Readonly<Record<MemberState, number>> = { alive: 0, suspect: 1, dead: 2, left: 3 };

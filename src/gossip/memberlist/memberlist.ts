@@ -2,15 +2,28 @@
  * A member of a pool: packets and streams come in, are taken apart and go to the mechanism they belong to; four tickers
  * drive probing, gossip and push/pull. The mechanisms have their own files; here they are put together.
  */
-import type { DatagramSocket, Endpoint, Stream, StreamListener } from '../../ports/index.ts';
+import type { DatagramSocket, Endpoint, Stream, StreamListener } from '../../interfaces/index.ts';
 import { AckTable } from './ack-table.ts';
-import { addressBytesOf, addressTextOf, isAddress, networkFilter, parseJoinAddress } from './address.ts';
 import { Awareness } from './awareness.ts';
-import { pushPullScaledMs } from './formulas.ts';
-import { compoundPartBytes, crcHeaderBytes, labelBytesMax } from './framing.ts';
 import { HandoffQueue } from './handoff-queue.ts';
 import type { Keyring } from './keyring.ts';
 import type { MemberRecord } from './member-table.ts';
+import { Prober } from './probe.ts';
+import { PushPull } from './push-pull.ts';
+import { pushPullScaledMs } from './scaling-formulas.ts';
+import { Statements } from './state-transitions.ts';
+import { StreamService } from './stream-service.ts';
+import { Ticker } from './timers.ts';
+import {
+  type JoinResult,
+  type Memberlist,
+  type MemberlistDelegate,
+  type MemberlistMember,
+  type MemberlistOptions,
+  metaBytesMax,
+} from './types.ts';
+import { addressBytesOf, addressTextOf, isAddress, networkFilter, parseJoinAddress } from './wire/address.ts';
+import { compoundPartBytes, crcHeaderBytes, labelBytesMax } from './wire/framing.ts';
 import {
   ack,
   alive,
@@ -24,23 +37,10 @@ import {
   ping,
   suspect,
   userMessage,
-} from './messages.ts';
-import { openPacket, packetBudget, sealPackets, type Security } from './packet.ts';
-import { Prober } from './probe.ts';
-import { PushPull } from './push-pull.ts';
-import { Statements } from './statements.ts';
-import { encodeStreamUser, type StreamMessage } from './stream-message.ts';
-import { StreamService } from './stream-service.ts';
-import { Ticker } from './timers.ts';
-import {
-  type JoinResult,
-  type Memberlist,
-  type MemberlistDelegate,
-  type MemberlistMember,
-  type MemberlistOptions,
-  metaBytesMax,
-} from './types.ts';
-import { ownProtocol, protocolStep } from './versions.ts';
+} from './wire/messages.ts';
+import { openPacket, packetBudget, sealPackets, type Security } from './wire/packet.ts';
+import { encodeStreamUser, type StreamMessage } from './wire/stream-message.ts';
+import { ownProtocol, protocolStep } from './wire/versions.ts';
 
 /** With port 0 packets and streams must get the same number; so often a free one is tried. */
 const bindAttemptsMax = 10;

@@ -3,11 +3,14 @@
  * The round goes through all members in shuffled order, so that everyone is asked within a bounded time and no two
  * members ask in step.
  */
-import type { Clock, Endpoint, Logger, Metrics, Random, Timer } from '../../ports/index.ts';
-import { addressTextOf, isAddress } from './address.ts';
+import type { Clock, Endpoint, Logger, Metrics, Random, Timer } from '../../interfaces/index.ts';
 import type { AckTable } from './ack-table.ts';
 import { type Awareness, failedProbeDelta } from './awareness.ts';
 import type { MemberRecord, MemberTable } from './member-table.ts';
+import { afterPatiently, Ticker } from './timers.ts';
+import type { MemberlistProfile } from './timing-profiles.ts';
+import type { MemberlistDelegate } from './types.ts';
+import { addressTextOf, isAddress } from './wire/address.ts';
 import {
   ack,
   encodeMessage,
@@ -18,11 +21,8 @@ import {
   type Ping,
   ping,
   suspect,
-} from './messages.ts';
-import type { MemberlistProfile } from './profiles.ts';
-import { afterPatiently, Ticker } from './timers.ts';
-import type { MemberlistDelegate } from './types.ts';
-import { protocolStep } from './versions.ts';
+} from './wire/messages.ts';
+import { protocolStep } from './wire/versions.ts';
 
 /** Indirect probes we run for others at one time; beyond it they get neither ack nor nack. */
 const relaysMax = 1_024;

@@ -2,12 +2,12 @@
  * Push/pull: two members show each other everything they hold, which repairs what gossip lost and is how one joins. The
  * one asked replies before it merges, so the asker never learns of a refusal.
  */
-import type { Logger, Metrics } from '../../ports/index.ts';
+import type { Logger, Metrics } from '../../interfaces/index.ts';
 import { encodedMember } from './member-table.ts';
-import type { Statements } from './statements.ts';
-import { encodePushPull, type StreamMessage } from './stream-message.ts';
+import type { Statements } from './state-transitions.ts';
 import type { MemberlistDelegate } from './types.ts';
-import { versionProblem } from './versions.ts';
+import { encodePushPull, type StreamMessage } from './wire/stream-message.ts';
+import { versionProblem } from './wire/versions.ts';
 
 export type PushPullMessage = Extract<StreamMessage, { readonly type: 'pushPull' }>;
 

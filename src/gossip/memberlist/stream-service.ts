@@ -2,9 +2,9 @@
  * Streams: one request each, perhaps one reply, then closed. Every exchange ends at the stream timeout whatever the
  * peer does, and a peer that opens many is turned away.
  */
-import type { Clock, Endpoint, Logger, Random, Stream, StreamNetwork } from '../../ports/index.ts';
-import type { Security } from './packet.ts';
-import { encodeStreamError, sealStream, type StreamMessage, StreamMessageReader } from './stream-message.ts';
+import type { Clock, Endpoint, Logger, Random, Stream, StreamNetwork } from '../../interfaces/index.ts';
+import type { Security } from './wire/packet.ts';
+import { encodeStreamError, sealStream, type StreamMessage, StreamMessageReader } from './wire/stream-message.ts';
 
 /** Streams served at one time, as many as a peer serves push/pulls. */
 const servedMax = 127;

@@ -2,8 +2,8 @@
  * Lifeguard's suspicion: it starts long, and each member that independently suspects the same node makes it shorter. A
  * single slow accuser so has to wait, while a dead node, whom all miss, goes quickly.
  */
-import type { Clock, Timer } from '../../ports/index.ts';
-import { suspicionMinMs, suspicionRemainingMs } from './formulas.ts';
+import type { Clock, Timer } from '../../interfaces/index.ts';
+import { suspicionMinMs, suspicionRemainingMs } from './scaling-formulas.ts';
 import { afterPatiently } from './timers.ts';
 
 export interface SuspicionTimes {

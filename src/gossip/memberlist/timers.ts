@@ -3,7 +3,7 @@
  * the packets that wait in the socket are read, and whoever acts on them declares others dead for its own absence.
  * A patient timer that notices that it is late lets the packets have their say first.
  */
-import type { Clock, Random, Timer } from '../../ports/index.ts';
+import type { Clock, Random, Timer } from '../../interfaces/index.ts';
 
 /** Later than this is no jitter any more, ms. */
 const lateMs = 100;

@@ -2,9 +2,17 @@
  * What memberlist shows to the layer above (serf) and what it asks of it. memberlist knows who is there and carries
  * bytes; what the bytes mean, and what a member's meta says, is the delegate's business.
  */
-import type { Clock, DatagramNetwork, Endpoint, Logger, Metrics, Random, StreamNetwork } from '../../ports/index.ts';
+import type {
+  Clock,
+  DatagramNetwork,
+  Endpoint,
+  Logger,
+  Metrics,
+  Random,
+  StreamNetwork,
+} from '../../interfaces/index.ts';
 import type { Keyring } from './keyring.ts';
-import type { MemberlistProfile } from './profiles.ts';
+import type { MemberlistProfile } from './timing-profiles.ts';
 
 /** As in push/pull: suspect members still count as present. */
 export type MemberState = 'alive' | 'suspect' | 'dead' | 'left';

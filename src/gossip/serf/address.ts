@@ -1,6 +1,6 @@
 /** Addresses in messages as something that can be dialled. */
-import type { Endpoint } from '../../ports/index.ts';
-import { addressTextOf, isAddress } from '../memberlist/address.ts';
+import type { Endpoint } from '../../interfaces/index.ts';
+import { addressTextOf, isAddress } from '../memberlist/wire/address.ts';
 
 /** null when the bytes are no address. */
 export function toEndpoint(bytes: Uint8Array | null, port: number): Endpoint | null {

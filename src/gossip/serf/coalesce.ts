@@ -1,10 +1,10 @@
+import type { Clock, Timer } from '../../interfaces/index.ts';
 /**
  * Gathers events for listeners that act seldom: of a member only the last thing that happened to it counts, of a user
  * event only the newest. What was gathered goes out when nothing has come for a while, or when the first of them has
  * waited long enough. Purely local: the pool sees every message.
  */
 import type { Member } from '../../model/index.ts';
-import type { Clock, Timer } from '../../ports/index.ts';
 import type { MemberEvent, MemberEventType, SerfEvent, UserEventMessage } from './events.ts';
 
 /** As the serf agent's: longest wait of the first event, and the quiet after which they all go out, ms. */

@@ -1,3 +1,4 @@
+import type { Random } from '../../interfaces/index.ts';
 /**
  * Learns where this node stands in the network. Every probe's round trip time is a spring between two nodes; a node
  * gives way to each spring a little, in proportion to how unsure it is of its own place. A height stands for the way
@@ -5,7 +6,6 @@
  * nodes together from drifting away (Vivaldi).
  */
 import { type Coordinate, coordinateDimensions, coordinateDistance, unmeasuredCoordinate } from '../../model/index.ts';
-import type { Random } from '../../ports/index.ts';
 
 /** Largest error; where everybody begins. */
 const errorMax = unmeasuredCoordinate.Error;

@@ -1,3 +1,4 @@
+import type { Clock, Logger, Metrics } from '../../interfaces/index.ts';
 /**
  * What this node believes of every member, and since when. memberlist says who answers; the intents, each with a
  * Lamport time, say who means to be there: a member that stops answering after it said so has left, any other has
@@ -6,7 +7,6 @@
  */
 import { frozenList } from '../../lib/index.ts';
 import { type Member, type MemberStatus, memberStatus } from '../../model/index.ts';
-import type { Clock, Logger, Metrics } from '../../ports/index.ts';
 import type { MemberlistMember } from '../memberlist/index.ts';
 import type { MemberEventType } from './events.ts';
 import { decodeTags } from './tags.ts';

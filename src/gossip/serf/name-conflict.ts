@@ -3,9 +3,9 @@
  * majority does not know goes, at once and without a word, because a farewell would be taken for the other's.
  */
 import { decodeShape, MsgpackError } from '../../codec/index.ts';
-import type { Logger } from '../../ports/index.ts';
-import { conflictResponse, encodeMessage, messageType } from './messages.ts';
+import type { Logger } from '../../interfaces/index.ts';
 import type { MemberTable } from './member-table.ts';
+import { conflictResponse, encodeMessage, messageType } from './messages.ts';
 import type { QueryHandle, QueryResponse, ReceivedQuery } from './queries.ts';
 
 export const conflictQuery = '_serf_conflict';

@@ -3,12 +3,12 @@
  * way there.
  */
 import { MsgpackError } from '../../codec/index.ts';
+import type { Logger, Metrics, Random } from '../../interfaces/index.ts';
 import type { Coordinate } from '../../model/index.ts';
-import type { Logger, Metrics, Random } from '../../ports/index.ts';
 import type { MemberlistDelegate } from '../memberlist/index.ts';
 import { CoordinateClient } from './coordinate-client.ts';
 import { SerfError } from './events.ts';
-import { decodePing, encodePing } from './ping.ts';
+import { decodePing, encodePing } from './ping-payload.ts';
 
 export class PingDelegate implements Pick<MemberlistDelegate, 'ackPayload' | 'notifyPingComplete'> {
   readonly #client: CoordinateClient;

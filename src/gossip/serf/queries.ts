@@ -4,12 +4,13 @@
  * others. Both sides forget the question when its time is over.
  */
 import { compileGoRegexp, decodeShape, encodeShape, GoRegexpError, MsgpackError } from '../../codec/index.ts';
+import type { Clock, Logger, Metrics, Random, Timer } from '../../interfaces/index.ts';
 import { type Member, memberStatus } from '../../model/index.ts';
-import type { Clock, Logger, Metrics, Random, Timer } from '../../ports/index.ts';
 import { BroadcastQueue, type BroadcastQueueOptions, type Memberlist } from '../memberlist/index.ts';
 import { toEndpoint } from './address.ts';
 import { type QueryEvent, SerfError } from './events.ts';
 import { LamportClock } from './lamport-clock.ts';
+import type { MemberTable } from './member-table.ts';
 import {
   ackFlag,
   decodeRelay,
@@ -26,7 +27,6 @@ import {
   tagFilter,
   withType,
 } from './messages.ts';
-import type { MemberTable } from './member-table.ts';
 import { RecentMessages } from './recent-messages.ts';
 
 /** Default time of a query: so many gossip intervals, and as many times more as the pool has digits. */

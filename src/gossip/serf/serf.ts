@@ -3,8 +3,6 @@
  * file only puts the mechanisms together and decides what is told to whom; each mechanism has its own file.
  */
 import { decodeShape, MsgpackError } from '../../codec/index.ts';
-import { hostPort } from '../../lib/index.ts';
-import { type Coordinate, type Member, memberStatus } from '../../model/index.ts';
 import {
   type AppendFile,
   type Clock,
@@ -16,7 +14,9 @@ import {
   sleep,
   type StreamNetwork,
   type Timer,
-} from '../../ports/index.ts';
+} from '../../interfaces/index.ts';
+import { hostPort } from '../../lib/index.ts';
+import { type Coordinate, type Member, memberStatus } from '../../model/index.ts';
 import {
   createMemberlist,
   type JoinResult,
@@ -27,8 +27,8 @@ import {
 } from '../memberlist/index.ts';
 import { EventCoalescer } from './coalesce.ts';
 import { type MemberEventType, type SerfEvent, SerfError } from './events.ts';
-import { answerKeyQuery, KeyManager } from './keys.ts';
-import { Intents } from './intents.ts';
+import { Intents } from './join-leave-intents.ts';
+import { answerKeyQuery, KeyManager } from './key-rotation.ts';
 import { MemberTable, toMember } from './member-table.ts';
 import { encodeMessage, messageType, pushPull } from './messages.ts';
 import { answerConflictQuery, conflictQuery, keepsName } from './name-conflict.ts';

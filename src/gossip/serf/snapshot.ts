@@ -4,7 +4,7 @@
  * than what it says, it is written anew. A `leave` line means that the node went on purpose: it comes back as a
  * stranger, unless told otherwise.
  */
-import type { AppendFile, Clock, Logger, Timer } from '../../ports/index.ts';
+import type { AppendFile, Clock, Logger, Timer } from '../../interfaces/index.ts';
 
 /** How often the member clock is looked at, ms. */
 const clockIntervalMs = 500;

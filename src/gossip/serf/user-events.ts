@@ -2,7 +2,7 @@
  * User events: news that anybody may spread, each delivered once at every member.
  */
 import { decodeShape, type ShapeOf } from '../../codec/index.ts';
-import type { Metrics } from '../../ports/index.ts';
+import type { Metrics } from '../../interfaces/index.ts';
 import { BroadcastQueue, type BroadcastQueueOptions } from '../memberlist/index.ts';
 import { SerfError, type UserEventMessage } from './events.ts';
 import { LamportClock } from './lamport-clock.ts';

@@ -1,6 +1,6 @@
 /** `?expanded` of a token: the policies and roles behind it, as newer versions add them to the token. */
 import type { ACLPolicy, ACLRole, ACLToken } from '../../model/index.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
 import { policyView, roleView } from '../json/acl-view.ts';
 import { parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';

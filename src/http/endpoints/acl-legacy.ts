@@ -1,15 +1,15 @@
 /** `/v1/acl/create` and its like: the API of the time before policies ("Legacy"). */
 import type { LegacyACL } from '../../model/index.ts';
-import { type Answer, HttpError, json, text } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { legacyBody } from '../json/acl-body.ts';
 import { legacyView } from '../json/acl-view.ts';
 import { decodeBody } from '../json/decode.ts';
 import { jsonList } from '../json/encoders.ts';
 import { parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint } from '../routes.ts';
-import { read } from './acl-read.ts';
+import { type Answer, HttpError, json, text } from '../response.ts';
+import { read } from './acl-read-helpers.ts';
 
 const emptyLegacy: LegacyACL = { ID: '', Name: '', Type: '', Rules: '', CreateIndex: 0, ModifyIndex: 0 };
 

@@ -2,12 +2,12 @@
 import { CallError } from '../../model/index.ts';
 import { policyFromTemplate, policyTemplates } from '../../server/index.ts';
 import { authorize, denied } from '../agent-acl.ts';
-import { type Answer, badRequest, json } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { policyView } from '../json/acl-view.ts';
 import { decodeBody, string, struct } from '../json/decode.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint } from '../routes.ts';
+import { type Answer, badRequest, json } from '../response.ts';
 
 /** JSON schema of the variables. */
 const nameSchema = JSON.stringify({

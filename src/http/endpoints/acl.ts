@@ -15,8 +15,8 @@ import {
 } from '../../model/index.ts';
 import { translateRules } from '../../server/index.ts';
 import { authorize, denied } from '../agent-acl.ts';
-import { type Answer, badRequest, empty, HttpError, json, text } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint, Handler } from '../endpoint.ts';
 import { authMethodBody, bindingRuleBody, policyBody, roleBody, tokenBody } from '../json/acl-body.ts';
 import {
   authMethodStubView,
@@ -32,10 +32,10 @@ import { type Decode, decodeBody, DecodeError, list, map, string, struct } from 
 import { jsonList } from '../json/encoders.ts';
 import { parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint, Handler } from '../routes.ts';
+import { type Answer, badRequest, empty, HttpError, json, text } from '../response.ts';
 import { grantsBehind } from './acl-expanded.ts';
 import { legacyAclEndpoints } from './acl-legacy.ts';
-import { read } from './acl-read.ts';
+import { read } from './acl-read-helpers.ts';
 import { templatedPolicyEndpoints } from './acl-templated.ts';
 
 const feature = ' - Namespaces are a Consul Enterprise feature';

@@ -1,12 +1,12 @@
 /** `/v1/agent/connect/`: what a proxy or a native application of the mesh asks its agent. */
 import { defaultNamespace, intentionCoversSource, intentionText, parseSpiffeId } from '../../model/index.ts';
 import { authorize as authorizeCaller, denied } from '../agent-acl.ts';
-import { type Answer, badRequest, HttpError, json } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { decodeBody, string, struct } from '../json/decode.ts';
 import { cacheHeaders, parseReadOptions, parseTarget, readSignal } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint } from '../routes.ts';
+import { type Answer, badRequest, HttpError, json } from '../response.ts';
 import { LeafCertificates } from './leaf-certificates.ts';
 
 interface AuthorizeBody {

@@ -8,11 +8,11 @@ import {
   type NodeService,
   serviceMaintenanceCheckPrefix,
 } from '../../model/index.ts';
-import { type Answer, Body, type Header, headerValue, HttpError, json } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { agentHealthCheckView, agentServiceView } from '../json/record-view.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint } from '../routes.ts';
+import { type Answer, Body, type Header, headerValue, HttpError, json } from '../response.ts';
 
 type Aggregate = 'passing' | 'warning' | 'critical' | 'maintenance';
 

@@ -2,14 +2,14 @@
  * `/v1/agent/registrator`: which settings registration of containers follows here, what became of each container and
  * why, and what changes it. Reading it takes `agent:read`, because labels and addresses can tell much.
  */
-import { EngineError } from '../../ports/index.ts';
+import { EngineError } from '../../interfaces/index.ts';
 import type { ContainerExplanation, HostAddress, Registrator, RegistratorStatus } from '../../registrator/index.ts';
-import type { RegistratorDoor } from '../agent-door.ts';
-import { type Answer, HttpError, json } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { RegistratorDoor } from '../agent-api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { newIndex } from '../local-index.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint } from '../routes.ts';
+import { type Answer, HttpError, json } from '../response.ts';
 
 /** The answer's body. */
 export interface RegistratorView extends Pick<RegistratorDoor, 'settings'> {

@@ -5,11 +5,11 @@
 import type { TimelineEvent } from '../../model/index.ts';
 import type { Authorizer } from '../../server/index.ts';
 import { authorize } from '../agent-acl.ts';
-import { type Answer, HttpError, json } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { newIndex } from '../local-index.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint } from '../routes.ts';
+import { type Answer, HttpError, json } from '../response.ts';
 
 /** The answer's body. */
 export interface TimelineView {

@@ -1,10 +1,10 @@
 /** `/v1/agent/token/`: exchanges the tokens with which the agent itself makes its calls. */
 import { authorize, denied } from '../agent-acl.ts';
-import { type AgentTokenName, agentTokenNames } from '../agent-door.ts';
-import { type Answer, empty, HttpError } from '../answer.ts';
-import type { Api } from '../api.ts';
+import { type AgentTokenName, agentTokenNames } from '../agent-api.ts';
+import type { Api } from '../endpoint-context.ts';
 import { decodeBody, string, struct } from '../json/decode.ts';
 import type { ApiRequest } from '../request.ts';
+import { type Answer, empty, HttpError } from '../response.ts';
 
 const tokenBody = struct<{ readonly Token: string }>({ Token: ['Token', string] });
 

@@ -3,6 +3,7 @@
  */
 import { createHash } from 'node:crypto';
 import { compileFilter, encodeGoJson, FilterError } from '../../codec/index.ts';
+import { type LogLevel, sleep } from '../../interfaces/index.ts';
 import {
   type CheckDefinition,
   checkDefinitionProblem,
@@ -15,12 +16,11 @@ import {
   type ServiceDefinition,
   serviceDefinitionProblem,
 } from '../../model/index.ts';
-import { type LogLevel, sleep } from '../../ports/index.ts';
 import type { Authorizer } from '../../server/index.ts';
 import { authorize, denied, guardOf, seesLocalCheck } from '../agent-acl.ts';
-import { type Answer, badRequest, Body, empty, HttpError, json, jsonBody, text } from '../answer.ts';
-import type { LocalRecords, Requester } from '../agent-door.ts';
-import type { Api } from '../api.ts';
+import type { LocalRecords, Requester } from '../agent-api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint, Handler } from '../endpoint.ts';
 import { decodeBody, string, struct } from '../json/decode.ts';
 import { checkDefinitionBody, serviceDefinitionBody } from '../json/definition-body.ts';
 import { jsonList, MapEncoder } from '../json/encoders.ts';
@@ -28,8 +28,8 @@ import { agentSelfBody } from '../json/nested-lists.ts';
 import { agentServiceView, checkView, memberView } from '../json/record-view.ts';
 import { parseBool, parseIndex, parseWaitMs } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
+import { type Answer, badRequest, Body, empty, HttpError, json, jsonBody, text } from '../response.ts';
 import type { RouteWith } from '../route-permissions.ts';
-import type { Endpoint, Handler } from '../routes.ts';
 import { agentHealthEndpoints } from './agent-health.ts';
 import { setAgentToken } from './agent-token.ts';
 import { collectHostInfo } from './host-info.ts';

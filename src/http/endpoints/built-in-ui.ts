@@ -5,8 +5,8 @@
 import { readFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
 import { type ByteString, byteStringToUtf8 } from '../../lib/index.ts';
-import { type Answer, Body, type Header, text } from '../answer.ts';
 import type { HttpOptions, UiOptions } from '../options.ts';
+import { type Answer, Body, type Header, text } from '../response.ts';
 
 const assets = 'assets/';
 const types: Readonly<Record<string, string>> = {

@@ -1,3 +1,4 @@
+import { inTurns, mapping } from '../../interfaces/index.ts';
 /** `/v1/catalog/`: what is registered, and registering it by hand. */
 import type {
   ByName,
@@ -7,9 +8,8 @@ import type {
   RegisterRequest,
   ServiceSpecificRequest,
 } from '../../model/index.ts';
-import { inTurns, mapping } from '../../ports/index.ts';
-import { type Answer, HttpError, json, jsonBody } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint, Handler } from '../endpoint.ts';
 import { deregisterBody, registerBody } from '../json/catalog-body.ts';
 import { decodeBody } from '../json/decode.ts';
 import { ListEncoder, MapEncoder } from '../json/encoders.ts';
@@ -26,8 +26,8 @@ import {
   readWithMeta,
 } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
+import { type Answer, HttpError, json, jsonBody } from '../response.ts';
 import type { RouteWith } from '../route-permissions.ts';
-import type { Endpoint, Handler } from '../routes.ts';
 import { wanAddresses } from './wan-addresses.ts';
 
 const nodes = new ListEncoder(nodeView);

@@ -10,13 +10,13 @@ import {
   serviceIntentionsProblem,
   serviceIntentionsView,
 } from '../../model/index.ts';
-import { type Answer, badRequest, type Header, HttpError, json, text } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { ConfigEntryError, configEntryView, decodeConfigEntry } from '../json/config-entry.ts';
 import { jsonList } from '../json/encoders.ts';
 import { metaHeaders, parseReadOptions, parseTarget, readSignal } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint } from '../routes.ts';
+import { type Answer, badRequest, type Header, HttpError, json, text } from '../response.ts';
 import { parseUint64, toIndex } from './kv.ts';
 import { readServiceIntentions, setIntentionsTo } from './service-intentions.ts';
 

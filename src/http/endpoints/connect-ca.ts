@@ -1,7 +1,7 @@
 /** `/v1/connect/ca/`: the certificate authority of the mesh. */
 import type { CAConfiguration, CARoot, CallReply } from '../../model/index.ts';
-import { type Answer, badRequest, Body, empty, json } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { freeMap, bool, decodeBody, ignored, map, string, struct } from '../json/decode.ts';
 import {
   metaHeaders,
@@ -13,7 +13,7 @@ import {
   readWithMeta,
 } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint } from '../routes.ts';
+import { type Answer, badRequest, Body, empty, json } from '../response.ts';
 
 const configurationBody = struct<CAConfiguration>({
   ClusterID: ['ClusterID', ignored],

@@ -1,13 +1,13 @@
 /** `/v1/coordinate/`: where nodes stand in the network. */
 import type { Coordinate, NodeCoordinate } from '../../model/index.ts';
-import { type Answer, empty, HttpError, json } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint, Handler } from '../endpoint.ts';
 import { type Decode, decodeBody, DecodeError, list, string, struct } from '../json/decode.ts';
 import { jsonList } from '../json/encoders.ts';
 import { metaHeaders, parseReadOptions, parseTarget, readSignal, readWithMeta } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
+import { type Answer, empty, HttpError, json } from '../response.ts';
 import type { RouteWith } from '../route-permissions.ts';
-import type { Endpoint, Handler } from '../routes.ts';
 
 const float: Decode<number> = (value, field) => {
   if (typeof value === 'number' || typeof value === 'bigint') return Number(value);

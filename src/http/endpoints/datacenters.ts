@@ -4,10 +4,10 @@
  */
 import { hostPort } from '../../lib/index.ts';
 import type { CheckServiceNode, CopyState, WriteRequest } from '../../model/index.ts';
-import { json } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { parseTarget } from '../read-options.ts';
-import type { Endpoint } from '../routes.ts';
+import { json } from '../response.ts';
 
 /** Longest wait for a datacenter, ms: several round trips around the world. */
 const answerLimitMs = 2_000;

@@ -6,8 +6,8 @@ import type {
   DiscoveryGraphNode,
   DiscoveryTarget,
 } from '../../model/index.ts';
-import { type Answer, badRequest, HttpError, json } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import {
   chainOverrideFields,
   ConfigEntryError,
@@ -19,7 +19,7 @@ import {
 import { anyMap, DecodeError } from '../json/decode.ts';
 import { metaHeaders, parseReadOptions, readPerhapsCached, readSignal } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint } from '../routes.ts';
+import { type Answer, badRequest, HttpError, json } from '../response.ts';
 
 type Overrides = Pick<DiscoveryChainRequest, 'OverrideMeshGateway' | 'OverrideProtocol' | 'OverrideConnectTimeout'>;
 

@@ -4,11 +4,11 @@
  */
 import type { UserEvent } from '../../model/index.ts';
 import { authorize } from '../agent-acl.ts';
-import { type Answer, HttpError, json } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { parseIndex, parseTarget, parseWaitMs } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint } from '../routes.ts';
+import { type Answer, HttpError, json } from '../response.ts';
 
 /** A wait is prolonged by up to this part of itself, as for every blocking query. */
 const jitterFraction = 1 / 16;

@@ -1,11 +1,11 @@
 /** `/v1/internal/federation-state`: where the mesh gateways of each datacenter are. */
 import type { FederationState } from '../../model/index.ts';
-import { type Answer, badRequest, empty, json } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { checkServiceNodeView } from '../json/record-view.ts';
 import { metaHeaders, parseReadOptions, readSignal, readWithMeta } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint } from '../routes.ts';
+import { type Answer, badRequest, empty, json } from '../response.ts';
 
 export function federationStateEndpoints(api: Api): readonly Endpoint[] {
   return [

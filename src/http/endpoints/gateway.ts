@@ -1,14 +1,14 @@
 /** Gateways and summaries of services: `/v1/catalog/gateway-services/`, `/v1/internal/ui/`. */
 import type { GatewayService, QueryMeta, ServiceInfo } from '../../model/index.ts';
-import { type Answer, HttpError, json, jsonBody } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { ServiceLineEncoder } from '../json/nested-lists.ts';
 import { metaHeaders, parseReadOptions, readSignal, readWithMeta } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
+import { type Answer, HttpError, json, jsonBody } from '../response.ts';
 import type { RouteWith } from '../route-permissions.ts';
-import type { Endpoint } from '../routes.ts';
 import { summarizeServices } from './service-summary.ts';
-import { readEvenWithoutLeader } from './ui-data.ts';
+import { readEvenWithoutLeader } from './ui-nodes.ts';
 
 export function gatewayEndpoints(api: Api): readonly Endpoint[] {
   const get = (pattern: RouteWith<'GET'>, handler: (api: Api, request: ApiRequest) => Promise<Answer>): Endpoint => ({

@@ -1,8 +1,8 @@
+import { type Clock, inTurns, mapping, selecting } from '../../interfaces/index.ts';
 /** `/v1/health/`: checks, and instances with their checks. */
 import type { CheckServiceNode } from '../../model/index.ts';
-import { type Clock, inTurns, mapping, selecting } from '../../ports/index.ts';
-import { type Answer, HttpError, jsonBody } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { ListEncoder } from '../json/encoders.ts';
 import { checkServiceNodeView, checkView } from '../json/record-view.ts';
 import {
@@ -16,8 +16,8 @@ import {
   readWithMeta,
 } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
+import { type Answer, HttpError, jsonBody } from '../response.ts';
 import type { RouteWith } from '../route-permissions.ts';
-import type { Endpoint } from '../routes.ts';
 import { nodeName, serviceRequest } from './catalog.ts';
 import { wanAddresses } from './wan-addresses.ts';
 

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import os from 'node:os';
-import type { Clock } from '../../ports/index.ts';
+import type { Clock } from '../../interfaces/index.ts';
 
 /** What can be learned without special rights; what cannot is named in `Errors`. */
 export async function collectHostInfo(clock: Clock): Promise<unknown> {

@@ -1,16 +1,17 @@
 /** The table of the endpoints below `/v1/`: each group is a file of this folder and one line here. */
 import type { Snapshots } from '../../server/index.ts';
-import type { Api } from '../api.ts';
-import type { Endpoint } from '../routes.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { aclEndpoints } from './acl.ts';
-import { agentEndpoints } from './agent.ts';
 import { agentConnectEndpoints } from './agent-connect.ts';
 import { agentRegistratorEndpoints } from './agent-registrator.ts';
 import { agentTimelineEndpoints } from './agent-timeline.ts';
+import { agentEndpoints } from './agent.ts';
 import { catalogEndpoints } from './catalog.ts';
 import { configEntryEndpoints } from './config-entry.ts';
 import { connectCaEndpoints } from './connect-ca.ts';
 import { coordinateEndpoints } from './coordinate.ts';
+import { datacenterEndpoints } from './datacenters.ts';
 import { discoveryChainEndpoints } from './discovery-chain.ts';
 import { eventEndpoints } from './event.ts';
 import { federationStateEndpoints } from './federation-state.ts';
@@ -19,20 +20,19 @@ import { healthEndpoints } from './health.ts';
 import { intentionEndpoints } from './intention.ts';
 import { keyringEndpoints } from './keyring.ts';
 import { kvEndpoints } from './kv.ts';
-import { nothingSharedEndpoints } from './nothing-shared.ts';
 import { operatorEndpoints } from './operator.ts';
-import { queryEndpoints } from './query.ts';
+import { nothingSharedEndpoints } from './peering-stubs.ts';
+import { queryEndpoints } from './prepared-query.ts';
 import { sessionEndpoints } from './session.ts';
 import { snapshotEndpoints } from './snapshot.ts';
 import { statusEndpoints } from './status.ts';
-import { datacenterEndpoints } from './datacenters.ts';
-import { summaryEndpoints } from './summary.ts';
 import { txnEndpoints } from './txn.ts';
-import { uiDataEndpoints } from './ui-data.ts';
+import { uiDataEndpoints } from './ui-nodes.ts';
+import { summaryEndpoints } from './ui-summary.ts';
 import { usageEndpoints } from './usage.ts';
 
 export { profilingEndpoints, requireDebug } from './profiling.ts';
-export { uiEndpoints } from './ui.ts';
+export { uiEndpoints } from './ui-files.ts';
 
 /** @param snapshots without it there is no `/v1/snapshot`. */
 export function apiEndpoints(api: Api, snapshots: Snapshots | undefined): readonly Endpoint[] {

@@ -1,7 +1,7 @@
 /** The permission check for intention requests that have nothing to change, and so make no call that would check it. */
 import { CallError, type WriteRequest } from '../../model/index.ts';
 import { denied } from '../agent-acl.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
 
 /** The servers decide, because the rights of a token differ between datacenters. @throws HttpError, CallError */
 export async function requireIntentionWrite(api: Api, target: WriteRequest, destination: string): Promise<void> {

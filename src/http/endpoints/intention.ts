@@ -8,14 +8,14 @@ import {
   type IntentionMatchEntry,
   sameIntentionEnds as sameEnds,
 } from '../../model/index.ts';
-import { type Answer, badRequest, HttpError, json, jsonBody, text } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint, HandlersOf } from '../endpoint.ts';
 import { DecodeError, decodeBody, ignored, int, map, string, struct } from '../json/decode.ts';
 import { ListEncoder } from '../json/encoders.ts';
 import { metaHeaders, parseReadOptions, parseTarget, readSignal, readWithMeta } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
+import { type Answer, badRequest, HttpError, json, jsonBody, text } from '../response.ts';
 import type { RoutePattern } from '../route-permissions.ts';
-import type { Endpoint, HandlersOf } from '../routes.ts';
 import { requireIntentionWrite } from './intention-access.ts';
 
 const intentionBody = struct<Intention>({

@@ -1,12 +1,12 @@
 /** `/v1/operator/keyring`: the keys that gossip is encrypted with. */
 import { multiErrorText } from '../../lib/index.ts';
 import type { KeyringRequest, KeyringResponse } from '../../model/index.ts';
-import { type Answer, badRequest, empty, HttpError, json } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { decodeBody, string, struct } from '../json/decode.ts';
 import { parseBool, parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint } from '../routes.ts';
+import { type Answer, badRequest, empty, HttpError, json } from '../response.ts';
 
 /** Through how many other members answers may come as well. */
 const relayFactorMax = 5;

@@ -1,13 +1,13 @@
 /** `/v1/kv/`: keys are bytes from the path, values raw bodies. */
 import { type ByteString, byteStringToUtf8 } from '../../lib/index.ts';
 import type { DirEntry, KvOp, KVSRequest } from '../../model/index.ts';
-import { type Answer, Body, empty, type Header, HttpError, json, jsonBody } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { ListEncoder, TextsEncoder } from '../json/encoders.ts';
 import { kvView } from '../json/record-view.ts';
 import { metaHeaders, parseReadOptions, parseTarget, readSignal, type ReadOptions } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint } from '../routes.ts';
+import { type Answer, Body, empty, type Header, HttpError, json, jsonBody } from '../response.ts';
 
 const entries = new ListEncoder(kvView);
 const keyNames = new TextsEncoder<ByteString>(byteStringToUtf8);

@@ -4,7 +4,7 @@
  */
 import { generateKeyPairSync } from 'node:crypto';
 import { makeCertificateRequest } from '../../codec/index.ts';
-import { boundedKey } from '../../server/index.ts';
+import type { Clock } from '../../interfaces/index.ts';
 import {
   type CachedCaller,
   CallError,
@@ -14,8 +14,8 @@ import {
   signingRateExceeded,
   spiffeUri,
 } from '../../model/index.ts';
-import type { Clock } from '../../ports/index.ts';
-import type { AgentDoor } from '../agent-door.ts';
+import { boundedKey } from '../../server/index.ts';
+import type { AgentDoor } from '../agent-api.ts';
 
 export interface LeafCertificate extends IssuedCert {
   /** PEM. */

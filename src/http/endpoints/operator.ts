@@ -1,13 +1,13 @@
 /** `/v1/operator/`: the servers themselves. */
 import { formatGoDuration } from '../../codec/index.ts';
 import type { AutopilotConfig } from '../../model/index.ts';
-import { type Answer, badRequest, empty, HttpError, json, textType } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint, HandlersOf } from '../endpoint.ts';
 import { bool, decodeBody, durationNs, ignored, string, struct, uint } from '../json/decode.ts';
 import { parseReadOptions, parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
+import { type Answer, badRequest, empty, HttpError, json, textType } from '../response.ts';
 import type { RoutePattern } from '../route-permissions.ts';
-import type { Endpoint, HandlersOf } from '../routes.ts';
 import { parseUint64, toIndex } from './kv.ts';
 
 const autopilotBody = struct<AutopilotConfig>({

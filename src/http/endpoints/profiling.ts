@@ -4,13 +4,13 @@
  * browser.
  */
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
-import { sleep } from '../../ports/index.ts';
+import { sleep } from '../../interfaces/index.ts';
 import { authorize } from '../agent-acl.ts';
-import { type Answer, Body, HttpError, text } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint, Handler } from '../endpoint.ts';
 import type { ApiRequest } from '../request.ts';
+import { type Answer, Body, HttpError, text } from '../response.ts';
 import type { RouteWith } from '../route-permissions.ts';
-import type { Endpoint, Handler } from '../routes.ts';
 import { redactedCommandLine } from './command-line.ts';
 
 /** Length of a profile that is not asked for by `seconds`. */

@@ -1,3 +1,4 @@
+import { inTurns } from '../../interfaces/index.ts';
 /** Config entries of the kind `service-intentions`, by the calls for intentions that servers of every version know. */
 import {
   changesTo,
@@ -8,10 +9,9 @@ import {
   intentionsTo,
   type WriteRequest,
 } from '../../model/index.ts';
-import { inTurns } from '../../ports/index.ts';
-import type { Header } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
 import { metaHeaders, type ReadOptions } from '../read-options.ts';
+import type { Header } from '../response.ts';
 import { requireIntentionWrite } from './intention-access.ts';
 
 interface Read {

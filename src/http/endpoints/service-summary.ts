@@ -1,7 +1,7 @@
+import { type Clock, inTurns, selecting, visitInTurns } from '../../interfaces/index.ts';
 /** What the UI's list shows of a service: how many instances, how they are. */
 import { sorting, WideMap } from '../../lib/index.ts';
 import type { GatewayService, ServiceInfo } from '../../model/index.ts';
-import { type Clock, inTurns, selecting, visitInTurns } from '../../ports/index.ts';
 
 /** Service metadata that says which tool registered it. */
 const externalSourceKey = 'external-source';

@@ -6,8 +6,8 @@ import {
   type SessionRequest,
   type SessionServiceCheck,
 } from '../../model/index.ts';
-import { type Answer, HttpError, json, jsonBody } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { type Decode, decodeBody, durationNs, list, string, struct, uint } from '../json/decode.ts';
 import { ListEncoder } from '../json/encoders.ts';
 import {
@@ -19,7 +19,7 @@ import {
   readWithMeta,
 } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint } from '../routes.ts';
+import { type Answer, HttpError, json, jsonBody } from '../response.ts';
 import { nodeName } from './catalog.ts';
 
 /** Lock delay of a session that does not say how long, ns. */

@@ -1,10 +1,10 @@
 /** `/v1/snapshot`: the state of all as a file, and back. Files are never held whole. */
 import type { Snapshots, SnapshotTarget } from '../../server/index.ts';
-import { type Answer, empty } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { metaHeaders, parseReadOptions, type ReadOptions } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint } from '../routes.ts';
+import { type Answer, empty } from '../response.ts';
 
 export function snapshotEndpoints(api: Api, snapshots: Snapshots): readonly Endpoint[] {
   return [

@@ -1,9 +1,9 @@
-/** `/v1/status/`: who leads, and who votes. Never blocks, but looks at the parameters. */
-import { json } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { parseReadOptions, parseTarget } from '../read-options.ts';
+/** `/v1/status/`: who leads, and who votes. Never blocks, but looks at the parameters. */
+import { json } from '../response.ts';
 import type { RouteWith } from '../route-permissions.ts';
-import type { Endpoint } from '../routes.ts';
 
 export function statusEndpoints(api: Api): readonly Endpoint[] {
   const get = (pattern: RouteWith<'GET'>, call: 'Status.Leader' | 'Status.Peers'): Endpoint => ({

@@ -4,14 +4,14 @@
  */
 import { byteStringToUtf8, goQuote } from '../../lib/index.ts';
 import { isTxnRead, type TxnOp, type TxnReadResponse, type TxnResponse, type TxnResult } from '../../model/index.ts';
-import { type Answer, HttpError, json } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { decodeBody } from '../json/decode.ts';
 import { checkView, kvView, nodeView, serviceView } from '../json/record-view.ts';
 import { txnBody } from '../json/txn-body.ts';
 import { metaHeaders, parseReadOptions, parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint } from '../routes.ts';
+import { type Answer, HttpError, json } from '../response.ts';
 
 /** Operations in one transaction. */
 const opsMax = 64;

@@ -1,12 +1,11 @@
+import { inTurns } from '../../interfaces/index.ts';
 /** `/v1/operator/usage`: how many services, instances and nodes a datacenter has, as newer versions count them. */
 import type { NodeInfo, QueryMeta } from '../../model/index.ts';
-import { inTurns } from '../../ports/index.ts';
-import type { Answer } from '../answer.ts';
-import { json } from '../answer.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
+import type { Endpoint } from '../endpoint.ts';
 import { metaHeaders, parseReadOptions, readSignal } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Endpoint } from '../routes.ts';
+import { type Answer, json } from '../response.ts';
 
 /** Kinds of services that belong to the mesh; those that speak its protocol themselves are counted as another. */
 const meshKinds = ['connect-proxy', 'ingress-gateway', 'mesh-gateway', 'terminating-gateway'] as const;

@@ -3,7 +3,7 @@
  * tagged `wan` in the place of those that only that datacenter can reach.
  */
 import type { CheckServiceNode, Node, NodeService, ServiceNode } from '../../model/index.ts';
-import type { Api } from '../api.ts';
+import type { Api } from '../endpoint-context.ts';
 
 const wan = 'wan';
 

@@ -4,7 +4,7 @@
  * of them empty. A struct is a table of its fields.
  */
 import { GoDurationError, GoJsonError, parseGoDuration, parseGoJson } from '../../codec/index.ts';
-import { HttpError } from '../answer.ts';
+import { HttpError } from '../response.ts';
 
 /** Turns a parsed JSON value (never null) into a field's value. */
 export type Decode<T> = (value: unknown, field: string) => T;

@@ -2,9 +2,9 @@
  * Bodies of lists. Records are immutable, so the text of each, and of whole lists of them, is made once and kept beside
  * it: an unchanged answer costs one write.
  */
-import { type Answer, type Body, type Header, jsonBody } from '../answer.ts';
-import { gaps, listPieces, mapPieces, type NamedRecords, textPieces, Texts, unkeptList, withEnd } from './pieces.ts';
-import { type BodyPlan, joinPieces, joinPiecesFor } from './sliced-body.ts';
+import { type Answer, type Body, type Header, jsonBody } from '../response.ts';
+import { type BodyPlan, joinPieces, joinPiecesFor } from './chunked-body.ts';
+import { gaps, listPieces, mapPieces, type NamedRecords, textPieces, Texts, unkeptList, withEnd } from './chunks.ts';
 
 /**
  * Bodies made of values that never change, kept for as long as those live; so they need no bound. Of records the text of

@@ -1,9 +1,9 @@
 /** Bodies of records that have long lists in them: a node with its services, the agent with its definitions. */
 import { numberOfName } from '../../lib/index.ts';
 import type { HealthCheck, Node, NodeInfo, NodeService } from '../../model/index.ts';
-import type { AgentSelf } from '../agent-door.ts';
-import type { Body } from '../answer.ts';
-import { ListEncoder } from './encoders.ts';
+import type { AgentSelf } from '../agent-api.ts';
+import type { Body } from '../response.ts';
+import { type BodyPlan, joinPieces, joinPiecesFor } from './chunked-body.ts';
 import {
   fieldPieces,
   gaps,
@@ -15,9 +15,9 @@ import {
   Texts,
   unkeptList,
   withEnd,
-} from './pieces.ts';
+} from './chunks.ts';
+import { ListEncoder } from './encoders.ts';
 import { checkView, memberView, nodeInfoView, nodeView, serviceView } from './record-view.ts';
-import { type BodyPlan, joinPieces, joinPiecesFor } from './sliced-body.ts';
 
 /** An object of which some fields are {@link Long}, for the one who asks alone. */
 export function fieldsBody(fields: Readonly<Record<string, unknown>>, plan: BodyPlan): Body | Promise<Body> {

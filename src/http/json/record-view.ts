@@ -3,8 +3,7 @@
  * stand.
  */
 import { formatGoDuration } from '../../codec/index.ts';
-import { redactUrl, redactUrlPasswords } from '../../lib/index.ts';
-import { byteStringToUtf8 } from '../../lib/index.ts';
+import { byteStringToUtf8, redactUrl, redactUrlPasswords } from '../../lib/index.ts';
 import {
   type CheckServiceNode,
   type ConnectProxyConfig,

@@ -5,9 +5,8 @@
 import { empty, nil, opt, record, type Shape, shapes } from '../../codec/index.ts';
 import type { ByName, CallName, CallReply, CallRequest, Calls } from '../calls.ts';
 import type { CopyState } from '../datacenters.ts';
-import type { ServerCallName, ServerCalls } from '../server-calls.ts';
-import type { CARoots, AutoEncryptReply } from '../server-calls.ts';
 import type { QueryOptions } from '../query.ts';
+import type { AutoEncryptReply, CARoots, ServerCallName, ServerCalls } from '../server-calls.ts';
 import type { EventFireRequest } from '../user-event.ts';
 import * as acl from './acl.ts';
 import * as catalog from './catalog.ts';

@@ -13,27 +13,27 @@ import {
   shapes,
   text,
 } from '../../codec/index.ts';
-import type {
-  ConfigEntry,
-  ConfigEntryKind,
-  ConfigEntryOf,
-  ConfigEntryQuery,
-  ConfigEntryRequest,
-  HttpMatchHeader,
-  HttpMatchQueryParam,
-  IngressGateway,
-  IngressListener,
-  IngressService,
-  LinkedService,
-  ServiceResolver,
-  ServiceResolverFailover,
-  ServiceResolverSubset,
-  ServiceRoute,
-  ServiceRouteDestination,
-  ServiceRouteHttpMatch,
-  ServiceSplit,
+import {
+  type ConfigEntry,
+  type ConfigEntryKind,
+  type ConfigEntryOf,
+  type ConfigEntryQuery,
+  type ConfigEntryRequest,
+  type HttpMatchHeader,
+  type HttpMatchQueryParam,
+  type IngressGateway,
+  type IngressListener,
+  type IngressService,
+  isConfigEntryKind,
+  type LinkedService,
+  type ServiceResolver,
+  type ServiceResolverFailover,
+  type ServiceResolverSubset,
+  type ServiceRoute,
+  type ServiceRouteDestination,
+  type ServiceRouteHttpMatch,
+  type ServiceSplit,
 } from '../config-entry.ts';
-import { isConfigEntryKind } from '../config-entry.ts';
 import type { QueryMeta } from '../query.ts';
 import { expose, meshGateway } from './catalog.ts';
 import { metaOnWire, queryMeta, queryMetaFields, queryOptionsFields, raftIndexFields, writeFields } from './parts.ts';

@@ -1,5 +1,6 @@
 /** The certificate authority, intentions and discovery chains on the wire. */
 import { converted, opt, record, type Shape, shapes, text } from '../../codec/index.ts';
+import type { RaftIndex } from '../catalog.ts';
 import type {
   CAConfiguration,
   CAProviderState,
@@ -19,7 +20,6 @@ import type {
   DiscoveryTarget,
 } from '../discovery-chain.ts';
 import type { Intention, IntentionMatchEntry, IntentionQueryRequest, IntentionRequest } from '../intention.ts';
-import type { RaftIndex } from '../catalog.ts';
 import { meshGateway } from './catalog.ts';
 import { resolverSubset, serviceRoute, weight } from './config-entry.ts';
 import { givenIndexFields, queryOptionsFields, raftIndexFields, writeFields } from './parts.ts';

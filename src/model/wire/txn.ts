@@ -1,5 +1,7 @@
 /** Transactions on the wire. */
 import { converted, opt, record, shapes, type Shape } from '../../codec/index.ts';
+import type { HealthCheck, Node, NodeService } from '../catalog.ts';
+import type { DirEntry } from '../kv.ts';
 import type {
   TxnCheckOp,
   TxnError,
@@ -14,8 +16,6 @@ import type {
   TxnServiceOp,
   TxnSessionOp,
 } from '../txn.ts';
-import type { DirEntry } from '../kv.ts';
-import type { HealthCheck, Node, NodeService } from '../catalog.ts';
 import { givenCheck, givenNode, givenService, healthCheck, node, nodeService } from './catalog.ts';
 import { intentionRequest } from './connect.ts';
 import { dirEntry, givenDirEntry, givenSession } from './kv.ts';

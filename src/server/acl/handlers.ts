@@ -1,3 +1,4 @@
+import { byteStringFromUtf8 } from '../../lib/index.ts';
 /** `ACL.*`: all of it, and what asks about rights instead of using them. */
 import {
   type ACLAuthorizationRequest,
@@ -8,14 +9,13 @@ import {
   namedResources,
   singleResources,
 } from '../../model/index.ts';
-import { type Handler, type Handlers, requireDatacenter } from '../endpoint.ts';
-import { authMethodHandlers, bindingRuleHandlers, loginHandlers } from './auth-methods.ts';
-import type { Authorizer } from './authorizer.ts';
-import type { AclEndpoint } from './endpoint.ts';
+import { type Handler, type Handlers, requireDatacenter } from '../endpoint-context.ts';
+import type { AclEndpoint } from './endpoint-context.ts';
 import { legacyHandlers } from './legacy.ts';
+import { authMethodHandlers, bindingRuleHandlers, loginHandlers } from './login/auth-methods.ts';
 import { policyHandlers, roleHandlers } from './policies.ts';
+import type { Authorizer } from './policy/authorizer.ts';
 import { tokenHandlers } from './tokens.ts';
-import { byteStringFromUtf8 } from '../../lib/index.ts';
 
 export function aclHandlers(endpoint: AclEndpoint): Handlers<keyof AclCalls> {
   const handlers: Handlers<keyof AclCalls> = {

@@ -1,13 +1,13 @@
-export { Authorizer, type DefaultPolicy } from './authorizer.ts';
-export { callPermissions } from './call-permissions.ts';
-export { enforced } from './enforce.ts';
+export { Authorizer, type DefaultPolicy } from './policy/authorizer.ts';
+export { callPermissions } from './enforcement/call-permissions.ts';
+export { enforced } from './enforcement/enforce.ts';
 export { aclHandlers } from './handlers.ts';
-export { initialiseAcl, TokenReaper } from './initialise.ts';
-export { filteredBy, isPublic, type Permission, provenBy, requires } from './permission.ts';
-export { missingPermission, type RegistrationChange, type RegistrationView } from './registration.ts';
+export { initialiseAcl, TokenReaper } from './leader-setup.ts';
+export { filteredBy, isPublic, type Permission, provenBy, requires } from './enforcement/permission.ts';
+export { missingPermission, type RegistrationChange, type RegistrationView } from './enforcement/registration.ts';
 export { AclResolver, type AclSettings, aclSettingsOff } from './resolver.ts';
-export { policyFromTemplate, policyTemplates } from './templated-policies.ts';
-export { parseRules, translateRules } from './rules.ts';
+export { policyFromTemplate, policyTemplates } from './policy/templated-policies.ts';
+export { parseRules, translateRules } from './policy/rules.ts';
 export {
   createRemoteResolver,
   type DownPolicy,

@@ -1,3 +1,4 @@
+import { inTurns, mapping, selecting } from '../../interfaces/index.ts';
 /**
  * `ACL.Apply`, `ACL.Get`, `ACL.List`: tokens of the time before policies, that carry their rules themselves. The leader
  * gives them an accessor at once, so that the newer calls know them too.
@@ -10,11 +11,10 @@ import {
   globalManagementPolicyId,
   type LegacyACL,
 } from '../../model/index.ts';
-import { inTurns, mapping, selecting } from '../../ports/index.ts';
 import { aclTokenHash, isLegacyToken } from '../../state/index.ts';
-import { type Handlers, queryMeta, requireDatacenter } from '../endpoint.ts';
-import type { AclEndpoint } from './endpoint.ts';
-import { parseRules } from './rules.ts';
+import { type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
+import type { AclEndpoint } from './endpoint-context.ts';
+import { parseRules } from './policy/rules.ts';
 import { now } from './tokens.ts';
 
 export function legacyHandlers(endpoint: AclEndpoint): Handlers<'ACL.Apply' | 'ACL.Get' | 'ACL.List'> {

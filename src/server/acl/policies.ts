@@ -1,11 +1,11 @@
+import { inTurns, mapping, selecting } from '../../interfaces/index.ts';
 /** `ACL.Policy*` and `ACL.Role*`. */
 import { type ACLPolicy, type ACLRole, CallError, globalManagementPolicyId } from '../../model/index.ts';
-import { inTurns, mapping, selecting } from '../../ports/index.ts';
 import { aclPolicyHash, aclRoleHash, isUuid } from '../../state/index.ts';
-import { type Handlers, queryMeta, requireDatacenter } from '../endpoint.ts';
-import type { AclEndpoint } from './endpoint.ts';
-import { requireIdentities, requireName, resolvedLinks } from './names.ts';
-import { parseRules } from './rules.ts';
+import { type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
+import type { AclEndpoint } from './endpoint-context.ts';
+import { requireIdentities, requireName, resolvedLinks } from './name-validation.ts';
+import { parseRules } from './policy/rules.ts';
 
 type PolicyCall = 'ACL.PolicyRead' | 'ACL.PolicySet' | 'ACL.PolicyDelete' | 'ACL.PolicyList';
 type RoleCall = 'ACL.RoleRead' | 'ACL.RoleSet' | 'ACL.RoleDelete' | 'ACL.RoleList';

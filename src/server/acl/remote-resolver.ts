@@ -1,13 +1,13 @@
+import type { Clock, Logger } from '../../interfaces/index.ts';
+import { type ACLPolicy, type ACLRole, type ACLToken, anonymousTokenSecret, CallError } from '../../model/index.ts';
+import type { ServersCaller } from '../../rpc/index.ts';
 /**
  * The rights of tokens as a client agent learns them: by asking servers for the token, its roles and its policies, and
  * remembering each for a while. What to do when no server answers is the operator's choice (`acl.down_policy`).
  */
 import { boundedKey } from '../bounded-key.ts';
-import { type ACLPolicy, type ACLRole, type ACLToken, anonymousTokenSecret, CallError } from '../../model/index.ts';
-import type { Clock, Logger } from '../../ports/index.ts';
-import type { ServersCaller } from '../cluster.ts';
-import { Authorizer, type DefaultPolicy } from './authorizer.ts';
-import { Authorizers, policyIdsOf } from './grants.ts';
+import { Authorizer, type DefaultPolicy } from './policy/authorizer.ts';
+import { Authorizers, policyIdsOf } from './policy/grants.ts';
 import { expiryMs, rootDenied, rootSecrets, tokenNotFound } from './resolver.ts';
 
 /** Tokens, roles and policies remembered, of each kind; at more, the oldest go. */

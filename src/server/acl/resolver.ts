@@ -1,13 +1,13 @@
+import type { Clock } from '../../interfaces/index.ts';
 /**
  * From a token's secret to its authorizer: the rules of its policies, of its roles' policies, and of what service and
  * node identities stand for. The outcome is kept beside the token's record until the record, a policy or a role
  * changes, so a call costs two map look-ups.
  */
 import { type ACLToken, anonymousTokenSecret, CallError } from '../../model/index.ts';
-import type { Clock } from '../../ports/index.ts';
 import type { StateStore } from '../../state/index.ts';
-import type { Authorizer, DefaultPolicy } from './authorizer.ts';
-import { Authorizers, type Grants } from './grants.ts';
+import type { Authorizer, DefaultPolicy } from './policy/authorizer.ts';
+import { Authorizers, type Grants } from './policy/grants.ts';
 
 /** Secrets that once stood for whole policies and must not be tokens. */
 export const rootSecrets: ReadonlySet<string> = new Set(['allow', 'deny', 'manage']);

@@ -1,5 +1,6 @@
 /** `ACL.Token*` and the bootstrap. */
 import { formatGoDuration } from '../../codec/index.ts';
+import { inTurns } from '../../interfaces/index.ts';
 import {
   type ACLToken,
   type ACLTokenListRequest,
@@ -10,13 +11,12 @@ import {
   globalManagementPolicyId,
   reservedIdPrefix,
 } from '../../model/index.ts';
-import { inTurns } from '../../ports/index.ts';
 import { aclTokenHash, isUuid } from '../../state/index.ts';
-import { type Handlers, queryMeta, requireDatacenter } from '../endpoint.ts';
-import { type AclEndpoint, requirePrimary } from './endpoint.ts';
-import { ListedToken } from './listed-token.ts';
-import { requireIdentities, resolvedLinks } from './names.ts';
+import { type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
+import { type AclEndpoint, requirePrimary } from './endpoint-context.ts';
+import { requireIdentities, resolvedLinks } from './name-validation.ts';
 import { tokenNotFound } from './resolver.ts';
+import { ListedToken } from './token-list-entry.ts';
 
 const nsPerMs = 1_000_000;
 /** How long a token that expires must and may live, ns. */

@@ -1,3 +1,5 @@
+import { type ShapeOf, shapes } from '../../codec/index.ts';
+import { type Clock, inTurns } from '../../interfaces/index.ts';
 /** Copies of the primary's policies, roles and global tokens. */
 import {
   type ACLGrants,
@@ -10,16 +12,14 @@ import {
   CallError,
   zeroTime,
 } from '../../model/index.ts';
-import { type ShapeOf, shapes } from '../../codec/index.ts';
 import { aclHash } from '../../model/wire/index.ts';
-import { type Clock, inTurns } from '../../ports/index.ts';
 import type { StateStore } from '../../state/index.ts';
-import type { CommandLog } from '../command-log.ts';
-import type { Primary } from '../primary.ts';
-import { type Command, copying } from './copy.ts';
-import { batches } from './difference.ts';
-import type { Contact } from './contact.ts';
-import type { Followed, Followers } from './followers.ts';
+import type { CommandLog } from '../log/command-log.ts';
+import type { Primary } from '../primary-datacenter.ts';
+import { batches } from './diff.ts';
+import type { Contact } from './primary-health.ts';
+import type { Followed, Followers } from './replicators.ts';
+import { type Command, copying } from './round.ts';
 import { planTokenWrite } from './token-conflicts.ts';
 
 const { fullList, index, localTime, str, struct } = shapes;

@@ -1,2 +1,2 @@
-export { type Followed, Followers } from './followers.ts';
+export { type Followed, Followers } from './replicators.ts';
 export { Replication } from './replication.ts';

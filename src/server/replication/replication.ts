@@ -1,14 +1,14 @@
+import type { Clock, Logger, Random } from '../../interfaces/index.ts';
 /** All that the leader of a datacenter that is not the primary copies from there. */
 import type { ACLReplicationStatus, CopyState } from '../../model/index.ts';
-import type { Clock, Logger, Random } from '../../ports/index.ts';
 import type { StateStore } from '../../state/index.ts';
-import type { CommandLog } from '../command-log.ts';
-import type { Primary } from '../primary.ts';
+import type { CommandLog } from '../log/command-log.ts';
+import type { Primary } from '../primary-datacenter.ts';
 import { AclReplication } from './acl.ts';
-import { Contact } from './contact.ts';
-import { type Followed, Followers } from './followers.ts';
-import { reasonOf } from './reason.ts';
-import { configEntries, federationStates, intentions } from './shared-settings.ts';
+import { configEntries, federationStates, intentions } from './config-entries-and-intentions.ts';
+import { reasonOf } from './error-messages.ts';
+import { Contact } from './primary-health.ts';
+import { type Followed, Followers } from './replicators.ts';
 
 export class Replication {
   readonly #acl: AclReplication;

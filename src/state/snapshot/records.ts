@@ -26,8 +26,8 @@ import {
   registerFields,
   session,
 } from '../../model/wire/index.ts';
-import type { WaitingChunk } from '../chunks.ts';
-import type { IndexRow } from '../index-rows.ts';
+import type { WaitingChunk } from '../commands/chunks.ts';
+import type { IndexRow } from '../storage/index-rows.ts';
 
 const { bytes, fullList, index, list, nullable, str, uint64 } = shapes;
 

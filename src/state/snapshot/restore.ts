@@ -12,14 +12,14 @@ import {
   type Shape,
 } from '../../codec/index.ts';
 import { CallError, emptyToken, type Node } from '../../model/index.ts';
-import { writeCheck, writeNode, writeService } from '../catalog-writes.ts';
-import { ChunkAssembler } from '../chunks.ts';
-import { bootstrapRow } from '../acl.ts';
-import { sameRecord } from '../same.ts';
-import { writeSession } from '../session-writes.ts';
+import { writeCheck, writeNode, writeService } from '../commands/catalog-writes.ts';
+import { ChunkAssembler } from '../commands/chunks.ts';
+import { writeSession } from '../commands/session-writes.ts';
+import { sameRecord } from '../equality.ts';
+import { Transaction } from '../storage/transaction.ts';
+import { Watches } from '../storage/watches.ts';
 import { newTables, type Tables } from '../tables.ts';
-import { Transaction } from '../transaction.ts';
-import { Watches } from '../watches.ts';
+import { bootstrapRow } from '../tables/acl.ts';
 import { header, recordNameOf, recordShapes, type RecordName, type RecordOf } from './records.ts';
 
 /** Longest record, bytes: larger than any value that a log entry holds. */

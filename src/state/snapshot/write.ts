@@ -4,7 +4,7 @@
  */
 import { encodeShape, MsgpackWriter, type Shape } from '../../codec/index.ts';
 import type { ConfigEntry, Node } from '../../model/index.ts';
-import type { ChunkAssembler } from '../chunks.ts';
+import type { ChunkAssembler } from '../commands/chunks.ts';
 import type { StateSnapshot } from '../store.ts';
 import { header, type RecordName, type RecordOf, recordShapes, type SnapshotRecord } from './records.ts';
 

@@ -3,20 +3,30 @@ import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { AgentSelf, RegistratorView, TimelineView } from '../../http/index.ts';
 import type { HealthCheck, NodeService } from '../../model/index.ts';
-import { tell } from '../announce.tsx';
-import { Coast, Row } from '../coast.tsx';
-import { Copy } from '../copy.tsx';
-import { useLive } from '../feed.ts';
-import { countStates, gist, type HostLine, type HostView, hostView, sentenceOf } from '../host-lines.ts';
-import { Loaded } from '../refused.tsx';
+import {
+  byTrouble,
+  capital,
+  count,
+  countStates,
+  gist,
+  type HostLine,
+  hostPort,
+  hostView,
+  type HostView,
+  sentenceOf,
+  some,
+} from '../../views/index.ts';
+import { Copy } from '../components/copy-button.tsx';
+import { tell } from '../components/live-region.tsx';
+import { age } from '../components/live-time.ts';
+import { Loaded } from '../components/load-error.tsx';
+import { Coast, Row } from '../components/split-table.tsx';
+import { Harbour, Health, Mark } from '../components/status-icon.tsx';
+import { useWindow } from '../components/virtual-list.ts';
+import { useLive } from '../data/live-query.ts';
 import { go, to } from '../router.ts';
-import { Harbour, Health, Mark } from '../state.tsx';
-import { byTrouble } from '../states.ts';
-import { capital, count, hostPort, some } from '../phrases.ts';
-import { useWindow } from '../window.ts';
-import { age } from '../words.ts';
-import { Explain, NotHere } from './explain.tsx';
-import { FirstStart } from './first-start.tsx';
+import { Explain, NotHere } from './container-details.tsx';
+import { FirstStart } from './empty-host.tsx';
 
 const agentRule = 'agent_prefix "" { policy = "read" }';
 const head = [

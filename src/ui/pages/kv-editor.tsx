@@ -1,17 +1,17 @@
 /** One value, changed only if it is still the one that was read; what somebody else wrote meanwhile is shown, not lost. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { say } from '../announce.tsx';
-import { ask } from '../api.ts';
-import { Copy } from '../copy.tsx';
-import { refresh, useLive } from '../feed.ts';
-import { kvApi, kvPath } from '../kv-paths.ts';
-import { describe, type KvRecord, parseKv } from '../kv-record.ts';
-import { Problem } from '../problem.tsx';
-import { Denied, Loaded } from '../refused.tsx';
-import { useMayWrite } from '../rights.ts';
+import { bytes } from '../../views/index.ts';
+import { Problem } from '../components/action-error.tsx';
+import { Copy } from '../components/copy-button.tsx';
+import { say } from '../components/live-region.tsx';
+import { Denied, Loaded } from '../components/load-error.tsx';
+import { ask } from '../data/api.ts';
+import { kvApi, kvPath } from '../data/kv-paths.ts';
+import { describe, type KvRecord, parseKv } from '../data/kv-record.ts';
+import { refresh, useLive } from '../data/live-query.ts';
+import { useMayWrite } from '../data/permissions.ts';
 import { go } from '../router.ts';
-import { bytes } from '../phrases.ts';
 
 /** Of a value that is no text, so many bytes are shown. */
 const hexBytes = 256;

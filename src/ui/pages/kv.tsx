@@ -1,10 +1,10 @@
 /** Keys like folders on the left, the value of one on the right. */
 import type { JSX } from 'preact';
-import { Loaded } from '../refused.tsx';
-import { useLive } from '../feed.ts';
-import { kvApi, kvPath } from '../kv-paths.ts';
+import { count } from '../../views/index.ts';
+import { Loaded } from '../components/load-error.tsx';
+import { kvApi, kvPath } from '../data/kv-paths.ts';
+import { useLive } from '../data/live-query.ts';
 import { datacenter } from '../router.ts';
-import { count } from '../phrases.ts';
 import { KvEditor, NewKey } from './kv-editor.tsx';
 
 /** More keys of one folder than this are counted, not listed. */

@@ -2,19 +2,17 @@
 import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { HealthCheck, Member, NodeService, NodeSummary } from '../../model/index.ts';
-import { Coast, Row } from '../coast.tsx';
-import { Copy } from '../copy.tsx';
-import { useLive } from '../feed.ts';
-import { gist } from '../host-lines.ts';
-import { Loaded } from '../refused.tsx';
+import { byTrouble, count, gist, hostPort, portText, some, stateOf, worstOf } from '../../views/index.ts';
+import { Copy } from '../components/copy-button.tsx';
+import { Loaded } from '../components/load-error.tsx';
+import { Coast, Row } from '../components/split-table.tsx';
+import { Harbour, Health, tones } from '../components/status-icon.tsx';
+import { useWindow } from '../components/virtual-list.ts';
+import { stateOfSummary, useSummary } from '../data/catalog-summary.ts';
+import { useTrouble } from '../data/failing-checks.ts';
+import { useLive } from '../data/live-query.ts';
 import { datacenter, to } from '../router.ts';
 import { settings } from '../settings.ts';
-import { Harbour, Health, tones } from '../state.tsx';
-import { byTrouble, stateOf, worstOf } from '../states.ts';
-import { stateOfSummary, useSummary } from '../summary.ts';
-import { useTrouble } from '../trouble.ts';
-import { count, hostPort, portText, some } from '../phrases.ts';
-import { useWindow } from '../window.ts';
 
 /** Of `/v1/internal/ui/node/NAME`. */
 interface NodeInfo {

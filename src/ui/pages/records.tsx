@@ -1,14 +1,14 @@
 /** A kind of what is set for a datacenter: its list, and one of them to read, change and remove as the API has it. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { say } from '../announce.tsx';
-import { ask } from '../api.ts';
-import { refresh, useLive } from '../feed.ts';
-import { Problem } from '../problem.tsx';
-import { Denied, Loaded } from '../refused.tsx';
-import { useMayWrite } from '../rights.ts';
+import { count } from '../../views/index.ts';
+import { Problem } from '../components/action-error.tsx';
+import { say } from '../components/live-region.tsx';
+import { Denied, Loaded } from '../components/load-error.tsx';
+import { ask } from '../data/api.ts';
+import { refresh, useLive } from '../data/live-query.ts';
+import { useMayWrite } from '../data/permissions.ts';
 import { datacenter, go, to } from '../router.ts';
-import { count } from '../phrases.ts';
 import type { Entry, RecordKind } from './record-kinds.tsx';
 
 const inDatacenter = (path: string): string =>

@@ -1,19 +1,17 @@
 /** One service: which instances answer, which do not and why, and how to reach it. */
 import type { JSX } from 'preact';
 import type { HealthCheck, Node, NodeService } from '../../model/index.ts';
-import { Coast, Row } from '../coast.tsx';
-import { Copy } from '../copy.tsx';
-import { useLive } from '../feed.ts';
-import { gist } from '../host-lines.ts';
-import { Loaded } from '../refused.tsx';
+import { byTrouble, count, gist, hostPort, portText, some, type State, stateOf, worstOf } from '../../views/index.ts';
+import { Copy } from '../components/copy-button.tsx';
+import { age } from '../components/live-time.ts';
+import { Loaded } from '../components/load-error.tsx';
+import { Coast, Row } from '../components/split-table.tsx';
+import { Harbour, Health } from '../components/status-icon.tsx';
+import { useLive } from '../data/live-query.ts';
+import { Turned } from '../data/state-since.ts';
 import { datacenter, to } from '../router.ts';
 import { settings } from '../settings.ts';
-import { Harbour, Health } from '../state.tsx';
-import { byTrouble, type State, stateOf, worstOf } from '../states.ts';
-import { count, hostPort, portText, some } from '../phrases.ts';
-import { Turned } from '../turned.ts';
-import { age } from '../words.ts';
-import { Reach } from './reach.tsx';
+import { Reach } from './query-examples.tsx';
 
 export interface Instance {
   readonly Node: Node;

@@ -3,16 +3,14 @@ import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { TimelineView } from '../../http/index.ts';
 import type { HealthCheck, TimelineEvent } from '../../model/index.ts';
-import { Coast, Row } from '../coast.tsx';
-import { happened } from '../events.ts';
-import { useLive } from '../feed.ts';
-import { lanesOf } from '../lanes.ts';
-import { Loaded } from '../refused.tsx';
+import { count, happened, some, type State, stateOf } from '../../views/index.ts';
+import { clock, now } from '../components/live-time.ts';
+import { Loaded } from '../components/load-error.tsx';
+import { Coast, Row } from '../components/split-table.tsx';
+import { Harbour, tones } from '../components/status-icon.tsx';
+import { useLive } from '../data/live-query.ts';
+import { lanesOf } from '../data/timeline-lanes.ts';
 import { to } from '../router.ts';
-import { Harbour, tones } from '../state.tsx';
-import { type State, stateOf } from '../states.ts';
-import { count, some } from '../phrases.ts';
-import { clock, now } from '../words.ts';
 
 const hourMs = 3_600_000;
 /** Events listed; the agent keeps more. */

@@ -16,12 +16,12 @@ import {
   ping,
   type Ping,
   pushPullNode,
-} from '../../../src/gossip/memberlist/messages.ts';
-import { openPacket, sealPackets, type Security } from '../../../src/gossip/memberlist/packet.ts';
-import { encodePushPull, sealStream, StreamMessageReader } from '../../../src/gossip/memberlist/stream-message.ts';
+} from '../../../src/gossip/memberlist/wire/messages.ts';
+import { openPacket, sealPackets, type Security } from '../../../src/gossip/memberlist/wire/packet.ts';
+import { encodePushPull, sealStream, StreamMessageReader } from '../../../src/gossip/memberlist/wire/stream-message.ts';
 import { encodeMessage as encodeSerf, messageType as serfType, pushPull } from '../../../src/gossip/serf/messages.ts';
-import { encodePing } from '../../../src/gossip/serf/ping.ts';
-import { SeededRandom } from '../../../src/sim/seeded-random.ts';
+import { encodePing } from '../../../src/gossip/serf/ping-payload.ts';
+import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 
 const port = 17_946;
 const security: Security = { keyring: undefined, verifyIncoming: true, verifyOutgoing: true, label: new Uint8Array() };

@@ -6,8 +6,8 @@
  * today's LAN profile (α = 5 there, 4 now): its result is compared under its own figure, and the profile shown beside it.
  */
 import type { MemberlistProfile } from '../../../src/gossip/index.ts';
-import type { DatagramNetwork, Stream, StreamNetwork } from '../../../src/ports/index.ts';
-import type { SimHost } from '../../../src/sim/network.ts';
+import type { DatagramNetwork, Stream, StreamNetwork } from '../../../src/interfaces/index.ts';
+import type { SimHost } from '../../helpers/sim/network.ts';
 import { progress, type Row, type Section } from '../support/report.ts';
 import { type Chart, lineChart } from './chart.ts';
 import { type MemberNetwork, SimulatedPool } from './simulated-pool.ts';

@@ -1,10 +1,10 @@
 /** The member under measurement: one real serf member in a process of its own, which says every second what it uses. */
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { consulClientTags, consulSettings, createSerf, lanProfile } from '../../../src/gossip/index.ts';
-import { SystemClock } from '../../../src/node/system-clock.ts';
-import { SystemRandom } from '../../../src/node/system-random.ts';
-import { TcpNetwork } from '../../../src/node/tcp-network.ts';
-import { UdpNetwork } from '../../../src/node/udp-network.ts';
+import { TcpNetwork } from '../../../src/platform/net/tcp-network.ts';
+import { UdpNetwork } from '../../../src/platform/net/udp-network.ts';
+import { SystemClock } from '../../../src/platform/system-clock.ts';
+import { SystemRandom } from '../../../src/platform/system-random.ts';
 import { silentLogger } from '../../helpers/logger.ts';
 import type { Usage } from './member.ts';
 

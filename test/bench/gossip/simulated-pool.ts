@@ -6,10 +6,10 @@ import {
   type MemberlistMember,
   type MemberlistProfile,
 } from '../../../src/gossip/index.ts';
-import type { DatagramNetwork, Logger, Metrics, StreamNetwork } from '../../../src/ports/index.ts';
-import { type SimHost, SimNetwork } from '../../../src/sim/network.ts';
-import { SeededRandom } from '../../../src/sim/seeded-random.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
+import type { DatagramNetwork, Logger, Metrics, StreamNetwork } from '../../../src/interfaces/index.ts';
+import { type SimHost, SimNetwork } from '../../helpers/sim/network.ts';
+import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 const port = 7946;
 /** About what the tags of a Consul client take. */

@@ -8,8 +8,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs, promisify } from 'node:util';
-import { Cluster, type Kind, type Member, ports } from '../../helpers/cluster.ts';
-import { Network, namespacesSkipReason } from '../../helpers/namespaces.ts';
+import { Cluster, type Kind, type Member, ports } from '../../helpers/agents/cluster.ts';
+import { Network, namespacesSkipReason } from '../../helpers/agents/namespaces.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import {
   type Bar,

@@ -1,8 +1,8 @@
 /** Which clusters a suite runs on: Portolan's, unless PORTOLAN_PEERS names others (`consul`, or `consul,portolan`). */
 import { execFileSync } from 'node:child_process';
 import { resolve } from 'node:path';
-import type { Kind } from '../../helpers/cluster.ts';
-import { namespacesSkipReason } from '../../helpers/namespaces.ts';
+import type { Kind } from '../../helpers/agents/cluster.ts';
+import { namespacesSkipReason } from '../../helpers/agents/namespaces.ts';
 
 export interface ClusterNeeds {
   /** The real Consul. */

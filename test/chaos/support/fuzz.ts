@@ -3,9 +3,9 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { SeededRandom } from '../../../src/sim/seeded-random.ts';
-import type { AgentProcess } from '../../helpers/agent-process.ts';
+import type { AgentProcess } from '../../helpers/agents/agent-process.ts';
 import { countFrom, seedOr } from '../../helpers/settings.ts';
+import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 
 /**

@@ -1,6 +1,6 @@
 // What nobody should send to port 8300, or answer on it.
 import { MsgpackWriter } from '../../../src/codec/msgpack/index.ts';
-import type { Endpoint, Stream } from '../../../src/ports/index.ts';
+import type { Endpoint, Stream } from '../../../src/interfaces/index.ts';
 import { MemoryStream } from '../../helpers/stream-pair.ts';
 import type { Draw } from './fuzz.ts';
 import {

@@ -4,6 +4,7 @@
  */
 import type { Duplex } from 'node:stream';
 import { type AgentDoor, createHttpServer, httpOptionDefaults, type HttpServer } from '../../../src/http/index.ts';
+import type { Logger } from '../../../src/interfaces/index.ts';
 import { Validity } from '../../../src/lib/index.ts';
 import {
   CallError,
@@ -16,10 +17,9 @@ import {
   type QueryMeta,
   type QueryOptions,
 } from '../../../src/model/index.ts';
-import type { Logger } from '../../../src/ports/index.ts';
-import { SeededRandom } from '../../../src/sim/seeded-random.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
 import { silentLogger } from '../../helpers/logger.ts';
+import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { uncached } from '../../helpers/uncached.ts';
 import { type Single, singleServer } from '../../unit/server/single.ts';
 

@@ -2,8 +2,8 @@
  * Clients that use a few keys at once through random servers, and note what they asked, when, and what they were told.
  * An answer other than the one that the API defines counts as no answer: the write may have happened or not.
  */
-import type { Random } from '../../../src/ports/index.ts';
-import type { Member } from '../../helpers/cluster.ts';
+import type { Random } from '../../../src/interfaces/index.ts';
+import type { Member } from '../../helpers/agents/cluster.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import type { KvInput, KvOperation, KvOutput } from './kv-model.ts';
 

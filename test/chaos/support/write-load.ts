@@ -2,7 +2,7 @@
  * Writers that note what was acknowledged, while something happens to the servers. Every write has a key of its own, so
  * afterwards each acknowledged one must be found, and nothing else can have taken its place.
  */
-import type { Member } from '../../helpers/cluster.ts';
+import type { Member } from '../../helpers/agents/cluster.ts';
 
 export interface WriteLoadOptions {
   /** Whom writers ask, looked up for each write. */

@@ -1,5 +1,5 @@
 /** Starts agents whose ACLs deny by default, for tests of registrations. */
-import { TestAgent, type TestAgentOptions } from '../../helpers/test-agent.ts';
+import { TestAgent, type TestAgentOptions } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { denyByDefault, managementToken } from './acl.ts';
 

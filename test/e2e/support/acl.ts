@@ -1,6 +1,6 @@
 /** ACL setup for end-to-end tests. */
 import { randomUUID } from 'node:crypto';
-import type { TestAgent } from '../../helpers/test-agent.ts';
+import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 
 export const managementToken = 'a1f3c0de-0000-4000-8000-00000000beef';

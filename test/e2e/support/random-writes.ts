@@ -1,5 +1,5 @@
 /** Generates tokens and writes from small pools of names, so that requests often collide with existing objects. */
-import type { SeededRandom } from '../../../src/sim/seeded-random.ts';
+import type { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { catalogKey, type Grants, type Snapshot } from './write-oracle.ts';
 
 export const agentNode = 'agent';

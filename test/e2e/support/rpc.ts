@@ -1,9 +1,9 @@
+import { TcpNetwork } from '../../../src/platform/net/tcp-network.ts';
 /** A client of a test agent's server port. */
-import { SystemClock } from '../../../src/node/system-clock.ts';
-import { TcpNetwork } from '../../../src/node/tcp-network.ts';
+import { SystemClock } from '../../../src/platform/system-clock.ts';
 import { createRpcClient, createRpcDialer, type MethodTable, RpcPool } from '../../../src/rpc/index.ts';
-import { serverMethods } from '../../../src/server/index.ts';
-import type { TestAgent } from '../../helpers/test-agent.ts';
+import { serverMethods } from '../../../src/rpc/server-methods.ts';
+import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 
 export interface TestRpc {
   /** Fields that `request` omits have their zero value. */

@@ -1,6 +1,6 @@
 /** Creates ACL records on a test agent. */
 import { randomUUID } from 'node:crypto';
-import type { TestAgent } from '../../helpers/test-agent.ts';
+import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 
 export const managementSecret = '7f0c1d52-3c5e-4a53-9d0e-5b1f6a2c8e01';

@@ -3,7 +3,7 @@
  * request or at the agent's authorization code.
  */
 import type { HealthCheck, NodeInfo, NodeService, Session } from '../../../src/model/index.ts';
-import type { TestAgent } from '../../helpers/test-agent.ts';
+import type { TestAgent } from '../../helpers/agents/test-agent.ts';
 
 /** What a token may write, such as `service web` or `key a/1`. Node and service names are lower-case. */
 export type Grants = ReadonlySet<string>;

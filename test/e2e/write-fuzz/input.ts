@@ -1,5 +1,5 @@
 /** What a route generator produces, and what it has at hand. */
-import type { SeededRandom } from '../../../src/sim/seeded-random.ts';
+import type { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import type { Credentials } from './credentials.ts';
 import type { Targets } from './targets.ts';
 import { Values } from './values.ts';

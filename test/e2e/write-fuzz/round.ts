@@ -1,7 +1,7 @@
-/** One round: a new server receives inputs, then replays its log and restores its snapshots. */
-import type { SeededRandom } from '../../../src/sim/seeded-random.ts';
+import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { MockEngine } from '../../helpers/mock-engine.ts';
-import { TestAgent } from '../../helpers/test-agent.ts';
+/** One round: a new server receives inputs, then replays its log and restores its snapshots. */
+import type { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import type { Client } from './client.ts';
 import { type Credentials, gossipKey, loginMethod, managementToken } from './credentials.ts';

@@ -1,5 +1,5 @@
 /** Seeded choices, extreme values, and the mutation of valid bodies. */
-import type { SeededRandom } from '../../../src/sim/seeded-random.ts';
+import type { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 
 /**
  * A value that mutation never changes, removes or replaces together with its parent. Everything that makes the agent

@@ -5,7 +5,7 @@ import { chmod, chown, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { copyProgram } from '../../helpers/copy-program.ts';
+import { copyProgram } from '../../helpers/agents/copy-program.ts';
 import type { BuildEngine } from './base-images.ts';
 import { bundle } from './registered.ts';
 

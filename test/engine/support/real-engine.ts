@@ -1,8 +1,8 @@
 /** The engine port on a test engine, with what it logs and counts. */
-import { DockerodeEngine } from '../../../src/node/dockerode-engine.ts';
-import { engineEndpoint } from '../../../src/node/engine-endpoint.ts';
-import { SystemClock } from '../../../src/node/system-clock.ts';
-import { SystemRandom } from '../../../src/node/system-random.ts';
+import { DockerodeEngine } from '../../../src/platform/docker/dockerode-engine.ts';
+import { engineEndpoint } from '../../../src/platform/docker/endpoint.ts';
+import { SystemClock } from '../../../src/platform/system-clock.ts';
+import { SystemRandom } from '../../../src/platform/system-random.ts';
 import { recordingLogger, recordingMetrics, type LogLine } from '../../unit/checks/support.ts';
 
 export interface RealEngine {

@@ -7,7 +7,7 @@ import { connect } from 'node:net';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { decode, streamEncode } from 'dns-packet';
-import { AgentProcess } from '../../helpers/agent-process.ts';
+import { AgentProcess } from '../../helpers/agents/agent-process.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { startEngine, type TestEngine } from './dockerd.ts';
 

@@ -12,12 +12,12 @@ import {
   type SerfEvent,
   serfSettings,
 } from '../../../src/gossip/index.ts';
-import { openAppendFile } from '../../../src/node/append-file.ts';
-import { createLogger } from '../../../src/node/logger.ts';
-import { SystemClock } from '../../../src/node/system-clock.ts';
-import { SystemRandom } from '../../../src/node/system-random.ts';
-import { TcpNetwork } from '../../../src/node/tcp-network.ts';
-import { UdpNetwork } from '../../../src/node/udp-network.ts';
+import { openAppendFile } from '../../../src/platform/fs/append-file.ts';
+import { createLogger } from '../../../src/platform/log/logger.ts';
+import { TcpNetwork } from '../../../src/platform/net/tcp-network.ts';
+import { UdpNetwork } from '../../../src/platform/net/udp-network.ts';
+import { SystemClock } from '../../../src/platform/system-clock.ts';
+import { SystemRandom } from '../../../src/platform/system-random.ts';
 import type { MemberCommand, MemberConfig } from './own-member.ts';
 
 const config = JSON.parse(process.argv[2]!) as MemberConfig;

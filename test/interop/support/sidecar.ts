@@ -1,6 +1,6 @@
 /** What the scenes of clients beside real ones have in common: under which servers, watchers, tokens. */
 import { wantedKinds } from '../../chaos/support/cluster-kind.ts';
-import type { Cluster, Kind, Member } from '../../helpers/cluster.ts';
+import type { Cluster, Kind, Member } from '../../helpers/agents/cluster.ts';
 import { countFrom } from '../../helpers/settings.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 

@@ -1,11 +1,11 @@
 // Datacenters of several servers each on one virtual clock, for what happens between them. Consensus within a datacenter
 // is taken for granted: one log that each server applies after a while, and a leader that changes when the test says so.
 // Between datacenters calls are lost, late, and overtake each other.
+import { type Random, sleep } from '../../../src/interfaces/index.ts';
 import { CallError } from '../../../src/model/index.ts';
-import { type Random, sleep } from '../../../src/ports/index.ts';
 import { RpcError, type RpcServerAddress } from '../../../src/rpc/index.ts';
+import { type CallServer } from '../../../src/rpc/server-methods.ts';
 import {
-  type CallServer,
   type CommandLog,
   type Consensus,
   createServer,
@@ -13,8 +13,6 @@ import {
   type Server,
   type ServerOptions,
 } from '../../../src/server/index.ts';
-import type { SeededRandom } from '../../../src/sim/seeded-random.ts';
-import type { VirtualClock } from '../../../src/sim/virtual-clock.ts';
 import {
   type Command,
   type CommandName,
@@ -23,6 +21,8 @@ import {
   StateStore,
 } from '../../../src/state/index.ts';
 import { silentLogger } from '../../helpers/logger.ts';
+import type { SeededRandom } from '../../helpers/sim/seeded-random.ts';
+import type { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 /** Until a majority has an entry, and until a follower has applied it (ms). */
 const commitMsMax = 20;

@@ -9,11 +9,11 @@ import {
   type SerfOptions,
 } from '../../../src/gossip/index.ts';
 import { type MemberStatus, memberStatus } from '../../../src/model/index.ts';
-import { MemoryAppendFile } from '../../../src/sim/memory-append-file.ts';
-import { type LinkConditions, type SimHost, SimNetwork } from '../../../src/sim/network.ts';
-import { SeededRandom } from '../../../src/sim/seeded-random.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
 import { recordingLogger } from '../../helpers/logger.ts';
+import { MemoryAppendFile } from '../../helpers/sim/memory-append-file.ts';
+import { type LinkConditions, type SimHost, SimNetwork } from '../../helpers/sim/network.ts';
+import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 const port = 7946;
 /** Longest time that anything here takes to be known to all, ms of virtual time. */

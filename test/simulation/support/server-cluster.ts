@@ -2,6 +2,7 @@
 // as bytes, disks lose what was not synced, and gossip is a list of members that notices the dead after a while.
 import { decodeShape, encodeShape, type Shape } from '../../../src/codec/index.ts';
 import { consulServerTags } from '../../../src/gossip/index.ts';
+import { type Clock, sleep, type Stream, type Timer } from '../../../src/interfaces/index.ts';
 import {
   autopilotDefaults,
   CallError,
@@ -13,7 +14,6 @@ import {
   memberStatus,
   type MemberStatus,
 } from '../../../src/model/index.ts';
-import { type Clock, sleep, type Stream, type Timer } from '../../../src/ports/index.ts';
 import {
   DirectorySnapshotStore,
   FileStableStore,
@@ -22,20 +22,14 @@ import {
   SegmentedLog,
 } from '../../../src/raft/index.ts';
 import { RpcError, type RpcServerAddress, serveSnapshot } from '../../../src/rpc/index.ts';
-import {
-  type CallServer,
-  createServer,
-  RaftLog,
-  type Server,
-  serverMethods,
-  type ServerOptions,
-} from '../../../src/server/index.ts';
-import { FaultyDisk } from '../../../src/sim/faulty-disk.ts';
-import { RaftNetwork } from '../../../src/sim/raft-network.ts';
-import { SeededRandom } from '../../../src/sim/seeded-random.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
+import { type CallServer, serverMethods } from '../../../src/rpc/server-methods.ts';
+import { createServer, RaftLog, type Server, type ServerOptions } from '../../../src/server/index.ts';
 import { ReplicatedState, StateStore, writeSnapshot } from '../../../src/state/index.ts';
 import { silentLogger } from '../../helpers/logger.ts';
+import { FaultyDisk } from '../../helpers/sim/faulty-disk.ts';
+import { RaftNetwork } from '../../helpers/sim/raft-network.ts';
+import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { streamPair } from '../../helpers/stream-pair.ts';
 
 /** As with `raft_multiplier: 1`; entries and messages take the time they take in one rack. */

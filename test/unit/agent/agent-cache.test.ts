@@ -2,8 +2,8 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { AgentCache, cacheEntriesMax, cacheUnusedMs } from '../../../src/agent/agent-cache.ts';
 import { CallError, type CallName, type CallRequest, type NamedCaller } from '../../../src/model/index.ts';
 import { Authorizer } from '../../../src/server/index.ts';
-import { SeededRandom } from '../../../src/sim/seeded-random.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
+import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 interface Call {
   readonly method: CallName;

@@ -3,13 +3,13 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { resolveNodeId } from '../../../src/agent/node-id.ts';
-import { openPoolKeyring } from '../../../src/agent/pool-keyring.ts';
-import { AgentTokens } from '../../../src/agent/tokens.ts';
-import { openDataDirectory } from '../../../src/node/data-directory.ts';
+import { openPoolKeyring } from '../../../src/agent/cluster/pool-keyring.ts';
+import { AgentTokens } from '../../../src/agent/security/tokens.ts';
+import { resolveNodeId } from '../../../src/agent/startup/node-id.ts';
+import { openDataDirectory } from '../../../src/platform/fs/data-directory.ts';
 import { parsePeers } from '../../../src/raft/index.ts';
-import { SeededRandom } from '../../../src/sim/seeded-random.ts';
 import { recordingLogger } from '../../helpers/logger.ts';
+import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 
 let root: string;
 beforeEach(() => (root = mkdtempSync(join(tmpdir(), 'portolan-data-'))));

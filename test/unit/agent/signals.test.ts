@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { SignalHandler, type SignalPolicy } from '../../../src/agent/signals.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
 import { silentLogger } from '../../helpers/logger.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 const client: SignalPolicy = { skipLeaveOnInterrupt: false, leaveOnTerminate: true };
 const server: SignalPolicy = { skipLeaveOnInterrupt: true, leaveOnTerminate: false };

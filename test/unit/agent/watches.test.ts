@@ -4,8 +4,8 @@ import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { watchEndpoint, Watches } from '../../../src/agent/watches.ts';
 import type { WatchDefinition, WatchHandler } from '../../../src/config/index.ts';
-import { SystemClock } from '../../../src/node/system-clock.ts';
-import type { ProcessResult, ProcessRunner } from '../../../src/ports/index.ts';
+import type { ProcessResult, ProcessRunner } from '../../../src/interfaces/index.ts';
+import { SystemClock } from '../../../src/platform/system-clock.ts';
 import { recordingLogger } from '../../helpers/logger.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 

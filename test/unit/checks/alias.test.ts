@@ -6,7 +6,7 @@ import {
   AliasCheck,
   judgeAlias,
 } from '../../../src/checks/alias.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 const target: AliasTarget = { checkId: 'me', ownServiceId: 'follower', node: '', serviceId: 'web' };
 

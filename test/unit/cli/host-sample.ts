@@ -1,5 +1,5 @@
 /** A host as an agent tells of it: each kind of line, and names that try to be more than text. */
-import type { HostAnswers } from '../../../src/cli/coast/index.ts';
+import type { HostAnswers } from '../../../src/cli/host-view/index.ts';
 import type { HealthCheck, NodeService, TimelineEvent } from '../../../src/model/index.ts';
 import type { ContainerExplanation, ServiceExplanation, Setting } from '../../../src/registrator/index.ts';
 import type { Answer } from './in-process.ts';

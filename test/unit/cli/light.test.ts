@@ -1,7 +1,7 @@
 // Commands that machines run every few seconds start with little to read and little of Node to load.
-import { build } from 'esbuild';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { build } from 'esbuild';
 import { expect, test } from 'vitest';
 import { fakeAgent } from './in-process.ts';
 
@@ -11,8 +11,8 @@ const cheap = ['node:buffer', 'node:fs', 'node:path'];
 
 test.each([
   { entry: 'src/main.ts', why: 'compiled at every start of any command', bytesMax: 10_000 },
-  ...readdirSync(join(root, 'src/cli/quick')).map((file) => ({
-    entry: `src/cli/quick/${file}`,
+  ...readdirSync(join(root, 'src/cli/entry-points')).map((file) => ({
+    entry: `src/cli/entry-points/${file}`,
     why: 'read at each start of its commands, small enough to be checked without node:crypto',
     bytesMax: 65_000,
   })),

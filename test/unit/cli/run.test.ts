@@ -1,7 +1,7 @@
 // The front of the program: commands, help, wrong flags, exit codes.
 import { describe, expect, test } from 'vitest';
+import { completionNodes, findCommand } from '../../../src/cli/command-table.ts';
 import { agentFlags, FlagError } from '../../../src/config/index.ts';
-import { completionNodes, findCommand } from '../../../src/cli/table.ts';
 import { run, testDependencies } from './in-process.ts';
 
 describe('help', () => {

@@ -1,7 +1,6 @@
 // What `top` shows, and what keys do to it, without a terminal.
 import { describe, expect, test } from 'vitest';
-import { hostOf, marksFor, write } from '../../../src/cli/coast/index.ts';
-import type { HealthCheck } from '../../../src/model/index.ts';
+import { hostOf, marksFor, write } from '../../../src/cli/host-view/index.ts';
 import {
   drawScreen,
   firstState,
@@ -13,6 +12,7 @@ import {
   withCluster,
   withHost,
 } from '../../../src/cli/top/index.ts';
+import type { HealthCheck } from '../../../src/model/index.ts';
 import { now, type SampleContainer, sampleAnswers, sampleContainers, sampleEvents } from './host-sample.ts';
 
 const hostWith = (containers: readonly SampleContainer[]) =>

@@ -1,6 +1,6 @@
 // The live view against an agent whose host changes, on a terminal that remembers what it was sent.
 import { afterEach, describe, expect, test } from 'vitest';
-import type { Terminal, TerminalEvents } from '../../../src/ports/index.ts';
+import type { Terminal, TerminalEvents } from '../../../src/interfaces/index.ts';
 import { Screen } from '../../helpers/screen.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { answersOf, type SampleContainer, sampleContainers } from './host-sample.ts';

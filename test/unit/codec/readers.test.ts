@@ -14,9 +14,9 @@ import {
   TextPlaces,
   YamlFileError,
 } from '../../../src/codec/index.ts';
-import { parseSelectorTerm, splitSelectorFlag } from '../../../src/registrator/label-selector.ts';
-import { parseTemplate, TemplateError } from '../../../src/registrator/template.ts';
-import { splitWords } from '../../../src/registrator/words.ts';
+import { parseTemplate, TemplateError } from '../../../src/registrator/labels/go-template.ts';
+import { parseSelectorTerm, splitSelectorFlag } from '../../../src/registrator/labels/selector.ts';
+import { splitWords } from '../../../src/registrator/labels/shell-words.ts';
 
 const marks = [
   '{',

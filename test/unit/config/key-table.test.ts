@@ -4,8 +4,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { expect, test } from 'vitest';
 import { ConfigError, loadConfig, type LoadedConfig } from '../../../src/config/index.ts';
-import { agentKeys } from '../../../src/config/keys.ts';
-import type { Schema, Spec } from '../../../src/config/schema.ts';
+import { agentKeys } from '../../../src/config/schema/keys.ts';
+import type { Schema, Spec } from '../../../src/config/schema/schema.ts';
 
 const src = resolve(import.meta.dirname, '../../../src');
 /** Every word of the sources that do not only make the configuration. */

@@ -11,7 +11,7 @@ import {
   logLevelProblem,
   parseFlags,
 } from '../../../src/config/index.ts';
-import { atOnce, inTurns, pieceMsMax } from '../../../src/ports/index.ts';
+import { atOnce, inTurns, pieceMsMax } from '../../../src/interfaces/index.ts';
 import { BusyClock } from '../../helpers/busy-clock.ts';
 
 const host: ConfigHost = {

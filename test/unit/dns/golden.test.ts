@@ -6,14 +6,14 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parseGoDurationMs } from '../../../src/codec/index.ts';
 import { createDnsServer, defaultDnsOptions, type DnsOptions, type DnsServer } from '../../../src/dns/index.ts';
-import { SystemClock } from '../../../src/node/system-clock.ts';
-import { SystemRandom } from '../../../src/node/system-random.ts';
-import { askTcp, askUdp, type ScriptedAnswer, type ScriptedRecursor, startRecursor } from './dns-client.ts';
 import type { CallRequest, NamedCaller } from '../../../src/model/index.ts';
+import { SystemClock } from '../../../src/platform/system-clock.ts';
+import { SystemRandom } from '../../../src/platform/system-random.ts';
 import { createServer, MemoryLog } from '../../../src/server/index.ts';
 import { StateStore } from '../../../src/state/index.ts';
 import type { DnsCase, DnsRecording, DnsStep } from '../../golden/dns-recording.ts';
 import { silentLogger } from '../../helpers/logger.ts';
+import { askTcp, askUdp, type ScriptedAnswer, type ScriptedRecursor, startRecursor } from './dns-client.ts';
 import { FakeCatalog } from './fake-catalog.ts';
 import { silentMetrics } from './silent-metrics.ts';
 

@@ -2,15 +2,15 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { defaultDnsOptions, type DnsOptions } from '../../../src/dns/index.ts';
-import { recordType } from '../../../src/dns/message.ts';
-import { type OptRecord, writeMessage } from '../../../src/dns/message-writer.ts';
-import { parseName } from '../../../src/dns/name.ts';
-import { RecursorClient } from '../../../src/dns/recursor.ts';
+import { RecursorClient } from '../../../src/dns/recursion/recursor.ts';
 import { Responder, type ResponderDependencies } from '../../../src/dns/responder.ts';
+import { type OptRecord, writeMessage } from '../../../src/dns/wire/message-writer.ts';
+import { recordType } from '../../../src/dns/wire/message.ts';
+import { parseName } from '../../../src/dns/wire/name.ts';
 import { CallError, type NamedCaller } from '../../../src/model/index.ts';
-import { SeededRandom } from '../../../src/sim/seeded-random.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
 import { recordingLogger } from '../../helpers/logger.ts';
+import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { readReply } from './dns-client.ts';
 import { FakeCatalog } from './fake-catalog.ts';
 

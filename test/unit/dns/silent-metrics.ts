@@ -1,4 +1,4 @@
-import type { Metrics } from '../../../src/ports/index.ts';
+import type { Metrics } from '../../../src/interfaces/index.ts';
 
 const nothing = (): void => {};
 

@@ -1,20 +1,20 @@
 // The tables of the manual that are made from those of the source, and where they stand in it.
-import { settingsOfFlags } from '../../../src/config/agent-flags.ts';
 import { agentFlags, loadConfig } from '../../../src/config/index.ts';
-import { defaults } from '../../../src/config/defaults.ts';
+import { defaults } from '../../../src/config/schema/defaults.ts';
 import {
   agentKeyHelp,
   checkKeyHelp,
   registratorKeyHelp,
   serviceKeyHelp,
   watchKeyHelp,
-} from '../../../src/config/key-help.ts';
-import { agentKeys } from '../../../src/config/keys.ts';
-import type { Schema, Spec } from '../../../src/config/schema.ts';
-import { idleKeys } from '../../../src/config/without-effect.ts';
-import { checkWords } from '../../../src/registrator/checks.ts';
-import { checkLabelHelp, checkOptionHelp, labelHelp } from '../../../src/registrator/label-help.ts';
-import { controlKeys } from '../../../src/registrator/variables.ts';
+} from '../../../src/config/schema/key-help.ts';
+import { agentKeys } from '../../../src/config/schema/keys.ts';
+import type { Schema, Spec } from '../../../src/config/schema/schema.ts';
+import { idleKeys } from '../../../src/config/schema/unsupported.ts';
+import { settingsOfFlags } from '../../../src/config/sources/agent-flags.ts';
+import { checkLabelHelp, checkOptionHelp, labelHelp } from '../../../src/registrator/labels/help.ts';
+import { controlKeys } from '../../../src/registrator/labels/parse.ts';
+import { checkWords } from '../../../src/registrator/mapping/checks.ts';
 
 /** Keys of definitions, which have tables of their own. */
 const definitions = ['service', 'services', 'check', 'checks', 'watches', 'registrator', 'sidecar_service'];

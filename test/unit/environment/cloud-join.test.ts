@@ -1,11 +1,11 @@
 // Cloud auto-join against a simulated AWS: where keys and region come from, what is asked, and what is said when it
 // does not work.
 import { describe, expect, test } from 'vitest';
-import { signRequest } from '../../../src/environment/aws-signature.ts';
+import { signRequest } from '../../../src/environment/aws/sigv4.ts';
 import { parseProviderString } from '../../../src/environment/cloud-join.ts';
 import { type HttpRequest, type JoinPorts, resolveJoinAddresses } from '../../../src/environment/index.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
 import { recordingLogger } from '../../helpers/logger.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 type Request = Parameters<HttpRequest>[0];
 /** Null is silence. */

@@ -6,8 +6,8 @@ import {
   formatDoctor,
   type ProbePorts,
 } from '../../../src/environment/index.ts';
-import { type DockerEngine, EngineError, sleep } from '../../../src/ports/index.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
+import { type DockerEngine, EngineError, sleep } from '../../../src/interfaces/index.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { address, settings } from './worlds.ts';
 
 const doctorSettings: DoctorSettings = {

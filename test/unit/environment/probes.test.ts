@@ -13,10 +13,10 @@ import {
   probesTotalMs,
 } from '../../../src/environment/index.ts';
 import { interfaceNamesOf } from '../../../src/environment/probes.ts';
-import { requestOverHttp } from '../../../src/node/environment-probes.ts';
-import { toInterfaceAddresses } from '../../../src/node/interfaces.ts';
-import { type ContainerInspect, type DockerEngine, EngineError } from '../../../src/ports/index.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
+import { type ContainerInspect, type DockerEngine, EngineError } from '../../../src/interfaces/index.ts';
+import { requestOverHttp } from '../../../src/platform/environment-probes.ts';
+import { toInterfaceAddresses } from '../../../src/platform/net/interfaces.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { address } from './worlds.ts';
 
 const id = '0123456789abcdef'.repeat(4);

@@ -6,7 +6,7 @@ import {
   type EnvironmentFacts,
   found,
   skipped,
-} from '../../../src/environment/facts.ts';
+} from '../../../src/environment/environment-facts.ts';
 import type { AdvertiseSettings } from '../../../src/environment/index.ts';
 import type { InterfaceAddress } from '../../../src/model/index.ts';
 

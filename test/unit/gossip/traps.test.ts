@@ -26,9 +26,9 @@ import {
   messageType,
   pushPullNode,
   suspect,
-} from '../../../src/gossip/memberlist/messages.ts';
-import { openPacket, type Security } from '../../../src/gossip/memberlist/packet.ts';
-import { encodePushPull, StreamMessageReader } from '../../../src/gossip/memberlist/stream-message.ts';
+} from '../../../src/gossip/memberlist/wire/messages.ts';
+import { openPacket, type Security } from '../../../src/gossip/memberlist/wire/packet.ts';
+import { encodePushPull, StreamMessageReader } from '../../../src/gossip/memberlist/wire/stream-message.ts';
 import { messageType as serfType, userEvent } from '../../../src/gossip/serf/messages.ts';
 import { silentLogger } from '../../helpers/logger.ts';
 import { noMetrics, Pool, type PoolMember, port, stateOf } from './memberlist/support.ts';

@@ -11,13 +11,13 @@ import {
   httpOptionDefaults,
   type HttpServer,
 } from '../../../src/http/index.ts';
+import type { Metrics } from '../../../src/interfaces/index.ts';
 import type { Validity } from '../../../src/lib/index.ts';
 import type { CallName, CallRequest, HealthCheck, NamedCaller, NodeService } from '../../../src/model/index.ts';
-import type { Metrics } from '../../../src/ports/index.ts';
 import type { Snapshots } from '../../../src/server/index.ts';
-import { SeededRandom } from '../../../src/sim/seeded-random.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
 import { recordingLogger } from '../../helpers/logger.ts';
+import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { uncached } from '../../helpers/uncached.ts';
 
 export interface Reply {

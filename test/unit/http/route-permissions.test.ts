@@ -1,9 +1,10 @@
 import { expect, expectTypeOf, test } from 'vitest';
+import type { Endpoint, Handler } from '../../../src/http/endpoint.ts';
 import { redactedCommandLine } from '../../../src/http/endpoints/command-line.ts';
 import { requireDeclared } from '../../../src/http/route-permissions.ts';
-import type { Endpoint, Handler } from '../../../src/http/routes.ts';
-import { openCalls } from '../../../src/server/acl/guards.ts';
-import { callPermissions, insecureMethods, serverMethods } from '../../../src/server/index.ts';
+import { insecureMethods, serverMethods } from '../../../src/rpc/server-methods.ts';
+import { openCalls } from '../../../src/server/acl/enforcement/guards.ts';
+import { callPermissions } from '../../../src/server/index.ts';
 
 test('an endpoint with an undeclared pattern or method is a type error', () => {
   expectTypeOf<{ pattern: '/v1/agent/self'; methods: { GET: Handler } }>().toExtend<Endpoint>();

@@ -10,12 +10,12 @@ import {
   SegmentedLog,
   suffrage,
 } from '../../../src/raft/index.ts';
-import { requestProblem } from '../../../src/raft/request-problem.ts';
-import { encodeRequest } from '../../../src/raft/wire.ts';
-import { FaultyDisk } from '../../../src/sim/faulty-disk.ts';
-import { SeededRandom } from '../../../src/sim/seeded-random.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
+import { encodeRequest } from '../../../src/raft/net/wire.ts';
+import { requestProblem } from '../../../src/raft/validate-request.ts';
 import { recordingLogger } from '../../helpers/logger.ts';
+import { FaultyDisk } from '../../helpers/sim/faulty-disk.ts';
+import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { record, streamPair } from '../../helpers/stream-pair.ts';
 import { command as entry } from './support.ts';
 

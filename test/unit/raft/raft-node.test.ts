@@ -9,10 +9,10 @@ import {
   SegmentedLog,
   suffrage,
 } from '../../../src/raft/index.ts';
-import { FaultyDisk } from '../../../src/sim/faulty-disk.ts';
-import { RaftNetwork } from '../../../src/sim/raft-network.ts';
-import { SeededRandom } from '../../../src/sim/seeded-random.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
+import { FaultyDisk } from '../../helpers/sim/faulty-disk.ts';
+import { RaftNetwork } from '../../helpers/sim/raft-network.ts';
+import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { ListMachine, quiet } from './support.ts';
 
 class Cluster {

@@ -1,19 +1,19 @@
 // The rules of consensus one by one.
 import { describe, expect, test } from 'vitest';
-import { commitIndexFor } from '../../../src/raft/commitment.ts';
 import {
   changedConfiguration,
   type ConfigurationChange,
   type Server,
   suffrage,
 } from '../../../src/raft/configuration.ts';
-import { ConfigurationHistory } from '../../../src/raft/configuration-history.ts';
-import { Durability } from '../../../src/raft/durability.ts';
-import { type Elector, judgePreVote, judgeVote, Tally } from '../../../src/raft/election.ts';
-import { leaseState } from '../../../src/raft/lease.ts';
-import { LogTerms } from '../../../src/raft/log-terms.ts';
-import { backoffMs } from '../../../src/raft/replication.ts';
-import { Verification } from '../../../src/raft/verification.ts';
+import { commitIndexFor } from '../../../src/raft/core/commitment.ts';
+import { ConfigurationHistory } from '../../../src/raft/core/configuration-history.ts';
+import { Durability } from '../../../src/raft/core/durability.ts';
+import { type Elector, judgePreVote, judgeVote, Tally } from '../../../src/raft/core/election.ts';
+import { leaseState } from '../../../src/raft/core/lease.ts';
+import { LogTerms } from '../../../src/raft/core/log-terms.ts';
+import { backoffMs } from '../../../src/raft/core/replication.ts';
+import { Verification } from '../../../src/raft/core/verify-leader.ts';
 
 const server = (id: string, say: Server['Suffrage'] = suffrage.voter): Server => ({
   Suffrage: say,

@@ -1,5 +1,5 @@
 // What several tests of consensus use: a quiet logger, a state machine that keeps what it applied, a transport to nobody.
-import type { Logger } from '../../../src/ports/index.ts';
+import type { Logger } from '../../../src/interfaces/index.ts';
 import type { LogEntry, RaftTransport, StateMachine } from '../../../src/raft/index.ts';
 
 export const quiet: Logger = {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { atOnce } from '../../../src/ports/index.ts';
+import { atOnce } from '../../../src/interfaces/index.ts';
 import { comparingDocuments } from '../../../src/registrator/same-document.ts';
 
 test.each([

@@ -1,8 +1,8 @@
 // What the registrator's tests share: small inspect documents, settings, and a backend in memory.
+import type { Clock, ContainerInspect, Logger, Metrics, PortBinding } from '../../../src/interfaces/index.ts';
+import { sleep } from '../../../src/interfaces/index.ts';
 import type { CheckStatus, ServiceDefinition } from '../../../src/model/index.ts';
 import { checkTypeOf } from '../../../src/model/index.ts';
-import type { Clock, ContainerInspect, Logger, Metrics, PortBinding } from '../../../src/ports/index.ts';
-import { sleep } from '../../../src/ports/index.ts';
 import type {
   ContainerFacts,
   HeldService,

@@ -1,8 +1,8 @@
 // Limits, secret detection and check targets of the mapping. Nothing here opens a connection.
 import { describe, expect, test } from 'vitest';
-import { matchesGlob } from '../../../src/registrator/facts.ts';
-import { isSecretName, isSecretValue, withoutUrlSecrets } from '../../../src/registrator/secrets.ts';
+import { matchesGlob } from '../../../src/registrator/engine/container-facts.ts';
 import type { RegistratorOptions } from '../../../src/registrator/index.ts';
+import { isSecretName, isSecretValue, withoutUrlSecrets } from '../../../src/registrator/mapping/secrets.ts';
 import { type Box, map } from './support.ts';
 
 const publish = { '80': ['8080'] };

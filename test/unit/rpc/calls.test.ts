@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { shapes as forms } from '../../../src/codec/index.ts';
-import type { Stream, TlsServer } from '../../../src/ports/index.ts';
+import type { Stream, TlsServer } from '../../../src/interfaces/index.ts';
 import {
   callTimeoutMs,
   createRpcClient,
@@ -18,8 +18,8 @@ import {
   type RpcServerAddress,
   YamuxSession,
 } from '../../../src/rpc/index.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
 import { recordingLogger, silentLogger } from '../../helpers/logger.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { type MemoryStream, record, streamPair } from '../../helpers/stream-pair.ts';
 
 const { bytes, index, int, list, str, struct } = forms;

@@ -9,8 +9,8 @@ import {
   type RpcServerAddress,
   YamuxSession,
 } from '../../../src/rpc/index.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
 import { recordingLogger } from '../../helpers/logger.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { MemoryStream, type Recorder, record, streamPair } from '../../helpers/stream-pair.ts';
 
 const { bytes, str, struct } = forms;

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { encodeShape, type Shape } from '../../../src/codec/index.ts';
 import { emptyToken } from '../../../src/model/index.ts';
 import {
   decodeReplyInTurns,
@@ -7,9 +8,8 @@ import {
   isLongReply,
   responseHead,
 } from '../../../src/rpc/message.ts';
-import { encodeShape, type Shape } from '../../../src/codec/index.ts';
-import { serverMethods } from '../../../src/server/index.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
+import { serverMethods } from '../../../src/rpc/server-methods.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 const method = 'ACL.TokenBatchRead';
 const shape = serverMethods[method].reply as Shape<unknown>;

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { requestSnapshot, serveSnapshot, type SnapshotHandler, snapshotOps } from '../../../src/rpc/index.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
 import { recordingLogger, silentLogger } from '../../helpers/logger.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { record, streamPair } from '../../helpers/stream-pair.ts';
 
 const { vectors } = JSON.parse(readFileSync('test/fixtures/rpc/snapshot.json', 'utf8')) as {

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { Stream } from '../../../src/ports/index.ts';
+import type { Stream } from '../../../src/interfaces/index.ts';
 import { YamuxSession } from '../../../src/rpc/index.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { record, type Recorder, streamPair } from '../../helpers/stream-pair.ts';
 
 function pair() {

@@ -1,20 +1,14 @@
 // Datacenters of one server each, in memory, on one virtual clock; any of them can be out of reach for the others.
 import { decodeShape, encodeShape, type Shape } from '../../../src/codec/index.ts';
+import type { Logger } from '../../../src/interfaces/index.ts';
 import type { CallName, CallReply, CallRequest } from '../../../src/model/index.ts';
-import type { Logger } from '../../../src/ports/index.ts';
 import { RpcError } from '../../../src/rpc/index.ts';
-import {
-  type CallServer,
-  createServer,
-  MemoryLog,
-  type Server,
-  serverMethods,
-  type ServerOptions,
-} from '../../../src/server/index.ts';
-import { SeededRandom } from '../../../src/sim/seeded-random.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
+import { type CallServer, serverMethods } from '../../../src/rpc/server-methods.ts';
+import { createServer, MemoryLog, type Server, type ServerOptions } from '../../../src/server/index.ts';
 import { StateStore } from '../../../src/state/index.ts';
 import { silentLogger } from '../../helpers/logger.ts';
+import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 const metrics = { count() {}, gauge() {}, sample() {} };
 

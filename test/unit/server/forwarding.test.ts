@@ -1,13 +1,14 @@
 import { beforeEach, describe, expect, test } from 'vitest';
+import { sleep } from '../../../src/interfaces/index.ts';
 import { CallError } from '../../../src/model/index.ts';
-import { sleep } from '../../../src/ports/index.ts';
 import { RpcError, type RpcServerAddress } from '../../../src/rpc/index.ts';
-import type { CallServer, Cluster, Consensus, Wan } from '../../../src/server/index.ts';
+import type { CallServer } from '../../../src/rpc/server-methods.ts';
 import { Forwarding } from '../../../src/server/forwarding.ts';
+import type { Cluster, Consensus, Wan } from '../../../src/server/index.ts';
 import { LanServers } from '../../../src/server/lan-servers.ts';
-import { SeededRandom } from '../../../src/sim/seeded-random.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
 import { silentLogger } from '../../helpers/logger.ts';
+import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { serverMember } from './members.ts';
 
 const holdMs = 7000;

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { beforeEach, describe, expect, test } from 'vitest';
+import type { Logger, Metrics } from '../../../src/interfaces/index.ts';
 import {
   CallError,
   type CallName,
@@ -8,7 +9,6 @@ import {
   type RegisterRequest,
   unmeasuredCoordinate,
 } from '../../../src/model/index.ts';
-import type { Logger, Metrics } from '../../../src/ports/index.ts';
 import {
   createServer,
   MemoryLog,
@@ -16,9 +16,9 @@ import {
   tombstoneGranularityMs,
   tombstoneTtlMs,
 } from '../../../src/server/index.ts';
-import { reconcileMember } from '../../../src/server/reconcile.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
+import { reconcileMember } from '../../../src/server/leader/member-to-catalog.ts';
 import { StateStore } from '../../../src/state/index.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { check, service } from '../state/helpers.ts';
 
 const silent: Logger = {

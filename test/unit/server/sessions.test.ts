@@ -3,8 +3,8 @@ import { array, asyncProperty, assert, constant, constantFrom, integer, oneof, r
 import { beforeEach, describe, expect, test } from 'vitest';
 import { CallError, type SessionRequest } from '../../../src/model/index.ts';
 import { type Consensus, MemoryLog } from '../../../src/server/index.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
 import { StateStore } from '../../../src/state/index.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { type Single, singleServer } from './single.ts';
 
 let single: Single;

@@ -1,7 +1,7 @@
 // Reads that many ask alike at the same time, on their way to a server.
 import { expect, test } from 'vitest';
-import type { ServersCaller } from '../../../src/server/index.ts';
-import { SharedReads } from '../../../src/server/router/shared-reads.ts';
+import { SharedReads } from '../../../src/router/read-coalescer.ts';
+import type { ServersCaller } from '../../../src/rpc/server-methods.ts';
 
 interface Asked {
   readonly method: string;

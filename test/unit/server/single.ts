@@ -1,10 +1,10 @@
 // A server alone, in memory, on a virtual clock; `call` makes named calls in the datacenter it serves.
+import type { Logger, Metrics } from '../../../src/interfaces/index.ts';
 import type { CallName, CallReply, CallRequest } from '../../../src/model/index.ts';
-import type { Logger, Metrics } from '../../../src/ports/index.ts';
 import { createServer, MemoryLog, type Server, type ServerOptions } from '../../../src/server/index.ts';
-import { SeededRandom } from '../../../src/sim/seeded-random.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
 import { StateStore } from '../../../src/state/index.ts';
+import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 export const silent: Logger = {
   trace() {},

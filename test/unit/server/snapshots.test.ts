@@ -5,9 +5,9 @@ import { CallError } from '../../../src/model/index.ts';
 import { readArchive } from '../../../src/raft/index.ts';
 import { serveSnapshot, snapshotOps } from '../../../src/rpc/index.ts';
 import type { Consensus, Server } from '../../../src/server/index.ts';
-import { reconcileMember } from '../../../src/server/reconcile.ts';
-import type { VirtualClock } from '../../../src/sim/virtual-clock.ts';
+import { reconcileMember } from '../../../src/server/leader/member-to-catalog.ts';
 import { silentLogger } from '../../helpers/logger.ts';
+import type { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { streamPair } from '../../helpers/stream-pair.ts';
 import { type Single, singleServer } from './single.ts';
 

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { EngineEvent } from '../../../src/ports/index.ts';
-import { FakeEngine, replayBufferEvents } from '../../../src/sim/fake-engine.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
+import type { EngineEvent } from '../../../src/interfaces/index.ts';
+import { FakeEngine, replayBufferEvents } from '../../helpers/sim/fake-engine.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 let clock: VirtualClock;
 let engine: FakeEngine;

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { SeededRandom } from '../../../src/sim/seeded-random.ts';
+import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 
 const draw = (random: SeededRandom): unknown[] => [
   random.next(),

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { sleep } from '../../../src/ports/index.ts';
-import { VirtualClock } from '../../../src/sim/virtual-clock.ts';
+import { sleep } from '../../../src/interfaces/index.ts';
+import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 describe('the virtual clock', () => {
   test('fires timers by due time, equal ones in the order they were set', () => {

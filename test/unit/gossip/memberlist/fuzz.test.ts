@@ -3,12 +3,12 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { encrypt } from '../../../../src/gossip/memberlist/encryption.ts';
 import { Keyring } from '../../../../src/gossip/memberlist/index.ts';
-import { StreamMessageReader } from '../../../../src/gossip/memberlist/stream-message.ts';
+import { encrypt } from '../../../../src/gossip/memberlist/wire/encryption.ts';
+import { StreamMessageReader } from '../../../../src/gossip/memberlist/wire/stream-message.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
 import { countFrom, seedOr } from '../../../helpers/settings.ts';
-import { SeededRandom } from '../../../../src/sim/seeded-random.ts';
+import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { Pool, port } from './support.ts';
 
 const rounds = countFrom('PORTOLAN_FUZZ', 20_000);

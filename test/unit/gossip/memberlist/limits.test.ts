@@ -2,17 +2,17 @@
 import { describe, expect, test } from 'vitest';
 import { MsgpackWriter } from '../../../../src/codec/index.ts';
 import { Keyring } from '../../../../src/gossip/memberlist/index.ts';
-import { addCrc, compressMessage, makeCompound } from '../../../../src/gossip/memberlist/framing.ts';
+import { addCrc, compressMessage, makeCompound } from '../../../../src/gossip/memberlist/wire/framing.ts';
 import {
   encodeMessage,
   messageType,
   nack,
   pushPullHeader,
   userHeader,
-} from '../../../../src/gossip/memberlist/messages.ts';
-import { openPacket, packetBudget, sealPackets, type Security } from '../../../../src/gossip/memberlist/packet.ts';
-import { StreamMessageReader } from '../../../../src/gossip/memberlist/stream-message.ts';
-import { SeededRandom } from '../../../../src/sim/seeded-random.ts';
+} from '../../../../src/gossip/memberlist/wire/messages.ts';
+import { openPacket, packetBudget, sealPackets, type Security } from '../../../../src/gossip/memberlist/wire/packet.ts';
+import { StreamMessageReader } from '../../../../src/gossip/memberlist/wire/stream-message.ts';
+import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { Pool, port } from './support.ts';
 
 const plain: Security = { keyring: undefined, verifyIncoming: true, verifyOutgoing: true, label: new Uint8Array() };

@@ -3,7 +3,6 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { addressBytesOf, addressTextOf, parseJoinAddress } from '../../../../src/gossip/memberlist/address.ts';
 import { Awareness, failedProbeDelta } from '../../../../src/gossip/memberlist/awareness.ts';
 import { HandoffQueue } from '../../../../src/gossip/memberlist/handoff-queue.ts';
 import {
@@ -19,10 +18,11 @@ import {
 import { MemberRecord, MemberTable } from '../../../../src/gossip/memberlist/member-table.ts';
 import { Suspicion, suspicionTimes } from '../../../../src/gossip/memberlist/suspicion.ts';
 import { afterPatiently } from '../../../../src/gossip/memberlist/timers.ts';
-import { versionProblem } from '../../../../src/gossip/memberlist/versions.ts';
-import { SimNetwork } from '../../../../src/sim/network.ts';
-import { SeededRandom } from '../../../../src/sim/seeded-random.ts';
-import { VirtualClock } from '../../../../src/sim/virtual-clock.ts';
+import { addressBytesOf, addressTextOf, parseJoinAddress } from '../../../../src/gossip/memberlist/wire/address.ts';
+import { versionProblem } from '../../../../src/gossip/memberlist/wire/versions.ts';
+import { SimNetwork } from '../../../helpers/sim/network.ts';
+import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 interface Formula {
   readonly formula: string;

@@ -10,8 +10,8 @@ import {
   encodeMessage,
   messageType,
   suspect,
-} from '../../../../src/gossip/memberlist/messages.ts';
-import { openPacket } from '../../../../src/gossip/memberlist/packet.ts';
+} from '../../../../src/gossip/memberlist/wire/messages.ts';
+import { openPacket } from '../../../../src/gossip/memberlist/wire/packet.ts';
 import { Pool, type PoolMember, port, stateOf } from './support.ts';
 
 const seed = 7;

@@ -7,11 +7,11 @@ import {
   type MemberlistOptions,
   type MemberlistProfile,
 } from '../../../../src/gossip/memberlist/index.ts';
-import type { Metrics } from '../../../../src/ports/index.ts';
-import { type LinkConditions, type SimHost, SimNetwork } from '../../../../src/sim/network.ts';
-import { SeededRandom } from '../../../../src/sim/seeded-random.ts';
-import { VirtualClock } from '../../../../src/sim/virtual-clock.ts';
+import type { Metrics } from '../../../../src/interfaces/index.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
+import { type LinkConditions, type SimHost, SimNetwork } from '../../../helpers/sim/network.ts';
+import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 export const noMetrics: Metrics = { count() {}, gauge() {}, sample() {} };
 export const port = 7946;

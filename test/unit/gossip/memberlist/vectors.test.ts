@@ -3,7 +3,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import type { Shape } from '../../../../src/codec/index.ts';
-import { decrypt, encrypt, type EncryptionVersion } from '../../../../src/gossip/memberlist/encryption.ts';
+import { encodeShape } from '../../../../src/codec/index.ts';
+import { Keyring } from '../../../../src/gossip/memberlist/keyring.ts';
+import { decrypt, encrypt, type EncryptionVersion } from '../../../../src/gossip/memberlist/wire/encryption.ts';
 import {
   addCrc,
   checkCrc,
@@ -13,8 +15,7 @@ import {
   makeCompound,
   splitCompound,
   stripLabel,
-} from '../../../../src/gossip/memberlist/framing.ts';
-import { Keyring } from '../../../../src/gossip/memberlist/keyring.ts';
+} from '../../../../src/gossip/memberlist/wire/framing.ts';
 import {
   ack,
   alive,
@@ -28,15 +29,14 @@ import {
   ping,
   pushPullNode,
   suspect,
-} from '../../../../src/gossip/memberlist/messages.ts';
-import { openPacket, type Security } from '../../../../src/gossip/memberlist/packet.ts';
+} from '../../../../src/gossip/memberlist/wire/messages.ts';
+import { openPacket, type Security } from '../../../../src/gossip/memberlist/wire/packet.ts';
 import {
   encodePushPull,
   encodeStreamUser,
   type StreamMessage,
   StreamMessageReader,
-} from '../../../../src/gossip/memberlist/stream-message.ts';
-import { encodeShape } from '../../../../src/codec/index.ts';
+} from '../../../../src/gossip/memberlist/wire/stream-message.ts';
 
 interface Vector {
   readonly name: string;

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { EventCoalescer } from '../../../../src/gossip/serf/coalesce.ts';
 import type { MemberEventType, SerfEvent } from '../../../../src/gossip/serf/events.ts';
 import type { Member } from '../../../../src/model/index.ts';
-import { VirtualClock } from '../../../../src/sim/virtual-clock.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 function setUp() {
   const clock = new VirtualClock();

@@ -1,11 +1,11 @@
-import * as fc from 'fast-check';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { CoordinateClient, isUsableCoordinate } from '../../../../src/gossip/serf/coordinate-client.ts';
-import { decodePing, encodePing } from '../../../../src/gossip/serf/ping.ts';
+import { decodePing, encodePing } from '../../../../src/gossip/serf/ping-payload.ts';
 import { type Coordinate, coordinateDistance, unmeasuredCoordinate } from '../../../../src/model/index.ts';
-import { SeededRandom } from '../../../../src/sim/seeded-random.ts';
+import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 
 interface Sequence {
   readonly name: string;

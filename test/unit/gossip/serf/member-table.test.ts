@@ -2,10 +2,10 @@ import { describe, expect, test } from 'vitest';
 import type { MemberlistMember } from '../../../../src/gossip/memberlist/index.ts';
 import { type Intent, MemberTable } from '../../../../src/gossip/serf/member-table.ts';
 import { encodeTags } from '../../../../src/gossip/serf/tags.ts';
+import type { Metrics } from '../../../../src/interfaces/index.ts';
 import { memberStatus } from '../../../../src/model/index.ts';
-import type { Metrics } from '../../../../src/ports/index.ts';
-import { VirtualClock } from '../../../../src/sim/virtual-clock.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const hourMs = 3_600_000;
 const silentMetrics: Metrics = { count() {}, gauge() {}, sample() {} };

@@ -1,14 +1,19 @@
 import { describe, expect, test } from 'vitest';
 import { decodeShape } from '../../../../src/codec/index.ts';
 import { type Memberlist, type MemberlistMember, Keyring } from '../../../../src/gossip/memberlist/index.ts';
-import { answerKeyQuery, formatKeyringFile, KeyManager, parseKeyringFile } from '../../../../src/gossip/serf/keys.ts';
+import {
+  answerKeyQuery,
+  formatKeyringFile,
+  KeyManager,
+  parseKeyringFile,
+} from '../../../../src/gossip/serf/key-rotation.ts';
 import { MemberTable } from '../../../../src/gossip/serf/member-table.ts';
 import { decodeRelay, encodeMessage, messageType, query, queryResponse } from '../../../../src/gossip/serf/messages.ts';
 import { Queries, type ReceivedQuery } from '../../../../src/gossip/serf/queries.ts';
-import type { Endpoint } from '../../../../src/ports/index.ts';
-import { SeededRandom } from '../../../../src/sim/seeded-random.ts';
-import { VirtualClock } from '../../../../src/sim/virtual-clock.ts';
+import type { Endpoint } from '../../../../src/interfaces/index.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
+import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const metrics = { count() {}, gauge() {}, sample() {} };
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8');

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { replaySnapshot, Snapshot } from '../../../../src/gossip/serf/snapshot.ts';
-import { MemoryAppendFile } from '../../../../src/sim/memory-append-file.ts';
-import { VirtualClock } from '../../../../src/sim/virtual-clock.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
+import { MemoryAppendFile } from '../../../helpers/sim/memory-append-file.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const replay = (text: string, rejoinAfterLeave = false) => {
   const { alive, ...times } = replaySnapshot(text, { rejoinAfterLeave });

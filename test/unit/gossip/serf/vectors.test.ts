@@ -3,10 +3,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { decodeShape, encodeShape, type Shape } from '../../../../src/codec/index.ts';
-import { messageType as memberlistType } from '../../../../src/gossip/memberlist/messages.ts';
-import { openPacket, type Security } from '../../../../src/gossip/memberlist/packet.ts';
-import { StreamMessageReader } from '../../../../src/gossip/memberlist/stream-message.ts';
 import { Keyring } from '../../../../src/gossip/memberlist/keyring.ts';
+import { messageType as memberlistType } from '../../../../src/gossip/memberlist/wire/messages.ts';
+import { openPacket, type Security } from '../../../../src/gossip/memberlist/wire/packet.ts';
+import { StreamMessageReader } from '../../../../src/gossip/memberlist/wire/stream-message.ts';
 import {
   conflictResponse,
   decodeRelay,

@@ -1,7 +1,7 @@
 // What the API tells of the registration of containers: whose settings, what became of each, and when that changes.
 import { afterEach, expect, test } from 'vitest';
 import type { AgentAcl, RegistratorDoor } from '../../../../src/http/index.ts';
-import { EngineError } from '../../../../src/ports/index.ts';
+import { EngineError } from '../../../../src/interfaces/index.ts';
 import type { Registrator } from '../../../../src/registrator/index.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
 import { type Reply, start, stopAll } from '../harness.ts';

@@ -1,7 +1,7 @@
 // Bodies of clients for newer versions: they write every field they know, most of them empty. What is empty is passed
 // over; what says something is refused by its name, so that nothing is lost in silence.
 import { describe, expect, test } from 'vitest';
-import { checkRegistration, serviceRecord } from '../../../../src/agent/definitions.ts';
+import { checkRegistration, serviceRecord } from '../../../../src/agent/local/definitions.ts';
 import { decodeShape, encodeShape } from '../../../../src/codec/index.ts';
 import { registerBody } from '../../../../src/http/json/catalog-body.ts';
 import { decodeConfigEntry } from '../../../../src/http/json/config-entry.ts';

@@ -1,9 +1,8 @@
 /** Remembered JSON is what encoding anew would give, and is made once. */
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { serviceRecord } from '../../../../src/agent/definitions.ts';
+import { serviceRecord } from '../../../../src/agent/local/definitions.ts';
 import { encodeGoJson } from '../../../../src/codec/index.ts';
-import type { Body } from '../../../../src/http/answer.ts';
 import { ListEncoder, MapEncoder } from '../../../../src/http/json/encoders.ts';
 import {
   NodeDumpEncoder,
@@ -13,9 +12,10 @@ import {
   ServiceLineEncoder,
 } from '../../../../src/http/json/nested-lists.ts';
 import { nodeInfoView, nodeView, serviceView } from '../../../../src/http/json/record-view.ts';
-import { VirtualClock } from '../../../../src/sim/virtual-clock.ts';
-import { BusyClock } from '../../../helpers/busy-clock.ts';
+import type { Body } from '../../../../src/http/response.ts';
 import type { Node, NodeInfo, NodeService } from '../../../../src/model/index.ts';
+import { BusyClock } from '../../../helpers/busy-clock.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 interface Row {
   readonly name: string;

@@ -8,7 +8,7 @@ import {
   emptyToken,
 } from '../../../../src/model/index.ts';
 import type { ServerOptions } from '../../../../src/server/index.ts';
-import { MemoryFiles } from '../../../../src/sim/memory-files.ts';
+import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
 import { allTokens } from '../all-tokens.ts';
 import { singleServer, type Single } from '../single.ts';
 

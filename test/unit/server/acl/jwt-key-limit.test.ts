@@ -1,6 +1,6 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { readJwtSettings } from '../../../../src/server/acl/jwt-settings.ts';
+import { readJwtSettings } from '../../../../src/server/acl/login/jwt-settings.ts';
 
 test('a JWT auth method has at most 64 public keys', () => {
   const pem = generateKeyPairSync('ec', { namedCurve: 'P-256' }).publicKey.export({ type: 'spki', format: 'pem' });

@@ -3,8 +3,8 @@ import { beforeEach, expect, test, vi } from 'vitest';
 import { decodeShape, encodeShape } from '../../../../src/codec/index.ts';
 import { type ACLToken, emptyRole, emptyToken } from '../../../../src/model/index.ts';
 import { callShapes } from '../../../../src/model/wire/index.ts';
-import { SeededRandom } from '../../../../src/sim/seeded-random.ts';
-import { OrderedMap } from '../../../../src/state/ordered-map.ts';
+import { OrderedMap } from '../../../../src/state/storage/ordered-map.ts';
+import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { allTokens } from '../all-tokens.ts';
 import { type Single, singleServer } from '../single.ts';
 

@@ -1,8 +1,8 @@
 import { expect, test, vi } from 'vitest';
+import { atOnce } from '../../../../src/interfaces/index.ts';
 import type { NodeInfo } from '../../../../src/model/index.ts';
-import { atOnce } from '../../../../src/ports/index.ts';
-import { Authorizer } from '../../../../src/server/acl/authorizer.ts';
-import { narrowingDump } from '../../../../src/server/acl/visible.ts';
+import { narrowingDump } from '../../../../src/server/acl/enforcement/filters.ts';
+import { Authorizer } from '../../../../src/server/acl/policy/authorizer.ts';
 
 const node = (Node: string, ...services: string[]) =>
   ({

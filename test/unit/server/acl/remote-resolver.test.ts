@@ -18,9 +18,10 @@ import {
   emptyToken,
 } from '../../../../src/model/index.ts';
 import { callShapes } from '../../../../src/model/wire/index.ts';
-import { createRemoteResolver, type RemoteAclSettings, type ServersCaller } from '../../../../src/server/index.ts';
-import { VirtualClock } from '../../../../src/sim/virtual-clock.ts';
+import { type ServersCaller } from '../../../../src/rpc/server-methods.ts';
+import { createRemoteResolver, type RemoteAclSettings } from '../../../../src/server/index.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const meta = { Index: 1, LastContact: 0, KnownLeader: true };
 const settings: RemoteAclSettings = {

@@ -1,0 +1,131 @@
+/**
+ * A gossip pool as this agent is in it: serf with the settings, tags and files that Consul's agents have. The LAN pool
+ * holds all agents of a datacenter, the WAN pool the servers of all datacenters.
+ */
+import type { Config } from '../../config/index.ts';
+import {
+  consulSettings,
+  createSerf,
+  lanProfile,
+  type MemberlistProfile,
+  type Serf,
+  type SerfEvent,
+  type Tags,
+  wanProfile,
+} from '../../gossip/index.ts';
+import type {
+  AppendFile,
+  Clock,
+  DatagramNetwork,
+  FileStore,
+  Logger,
+  Metrics,
+  Random,
+  StreamNetwork,
+} from '../../interfaces/index.ts';
+import type { Member } from '../../model/index.ts';
+import { openPoolKeyring } from './pool-keyring.ts';
+
+export type PoolKind = 'lan' | 'wan';
+
+/** A dead member's name may be taken from another address after this long, as with every Consul agent, ms. */
+const deadNodeReclaimMs = 30_000;
+
+export interface GossipPorts {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  readonly datagrams: DatagramNetwork;
+  readonly streams: StreamNetwork;
+  /** Looks up a host name. */
+  readonly resolve: (host: string) => Promise<readonly string[]>;
+  /** The data directory; undefined keeps nothing. */
+  readonly files: FileStore | undefined;
+  /** Opens a journal in the data directory; undefined keeps nothing. */
+  readonly openJournal: ((path: string) => AppendFile) | undefined;
+}
+
+export interface PoolIdentity {
+  /** In the LAN the node's name, in the WAN with the datacenter behind it. */
+  readonly name: string;
+  readonly tags: Tags;
+  /** Address that others are told. */
+  readonly advertise: string;
+}
+
+export interface PoolHooks {
+  readonly mergeProblem: (members: readonly Member[]) => string | null;
+  readonly onEvent: (event: SerfEvent) => void;
+}
+
+/**
+ * Makes a pool's member; nothing is bound before its `start`.
+ * @throws Error when the keyring file cannot be read or holds no keys.
+ */
+export async function createGossipPool(
+  kind: PoolKind,
+  config: Config,
+  identity: PoolIdentity,
+  hooks: PoolHooks,
+  ports: GossipPorts,
+): Promise<Serf> {
+  const { addresses, gossip } = config;
+  const isLan = kind === 'lan';
+  const logger = ports.logger.named(`${config.server.enabled ? 'server' : 'client'}.serf.${kind}`);
+  const keys = await openPoolKeyring({
+    pool: kind,
+    encrypt: gossip.encrypt,
+    files: gossip.disableKeyringFile ? undefined : ports.files,
+    logger,
+  });
+  const onEvent = (event: SerfEvent): void => {
+    if (event.type === 'member-join' && event.members.some(({ Name }) => Name !== identity.name)) {
+      keys?.confirm().catch((error: unknown) => logger.warn('cannot note that the key is right', { error }));
+    }
+    hooks.onEvent(event);
+  };
+  const port = isLan ? config.ports.serfLan : config.ports.serfWan;
+  const snapshotFile = ports.openJournal?.(isLan ? 'serf/local.snapshot' : 'serf/remote.snapshot');
+  return createSerf({
+    nodeName: identity.name,
+    tags: identity.tags,
+    bind: { address: isLan ? addresses.serfLan : addresses.serfWan, port },
+    advertise: { address: identity.advertise, port },
+    profile: profileOf(kind, config),
+    settings: {
+      ...consulSettings,
+      reconnectTimeoutMs: isLan ? config.reconnectTimeoutMs : config.reconnectTimeoutWanMs,
+    },
+    ...(keys === undefined ? {} : { keyring: keys.keyring, saveKeyring: keys.save }),
+    verifyIncoming: gossip.verifyIncoming,
+    verifyOutgoing: gossip.verifyOutgoing,
+    allowedNetworks: isLan ? addresses.serfLanAllowedCidrs : addresses.serfWanAllowedCidrs,
+    resolve: ports.resolve,
+    ...(snapshotFile === undefined ? {} : { snapshotFile }),
+    rejoinAfterLeave: config.join.rejoinAfterLeave,
+    coordinates: !config.disableCoordinates,
+    mergeProblem: hooks.mergeProblem,
+    onEvent,
+    clock: ports.clock,
+    random: ports.random,
+    datagrams: ports.datagrams,
+    streams: ports.streams,
+    logger,
+    metrics: ports.metrics,
+  });
+}
+
+function profileOf(kind: PoolKind, { gossip }: Config): MemberlistProfile {
+  const [base, given] = kind === 'lan' ? [lanProfile, gossip.lan] : [wanProfile, gossip.wan];
+  return {
+    ...base,
+    gossipIntervalMs: given.gossipIntervalMs,
+    gossipNodes: given.gossipNodes,
+    probeIntervalMs: given.probeIntervalMs,
+    probeTimeoutMs: given.probeTimeoutMs,
+    suspicionMultiplier: given.suspicionMult,
+    retransmitMultiplier: given.retransmitMult,
+    deadNodeReclaimMs,
+  };
+}

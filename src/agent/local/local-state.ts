@@ -1,0 +1,381 @@
+/**
+ * Local state: the services and checks of this agent, with what the servers are known to have of each. It is the truth
+ * about this host; anti-entropy (anti-entropy.ts) carries it to the servers. Everything here is synchronous and works
+ * while every server is gone.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { Clock, Random, Timer } from '../../interfaces/index.ts';
+import type { CheckDefinition, HealthCheck, NodeService } from '../../model/index.ts';
+import { OrderedMap } from '../../state/index.ts';
+import { IdSpellings } from './id-spellings.ts';
+
+/** Default of `check_update_interval`. */
+export interface LocalStateOptions {
+  /** Output-only changes are written to the servers after half of this plus a random part of it (ms); 0 = at once. */
+  readonly checkUpdateIntervalMs: number;
+  readonly discardCheckOutput: boolean;
+}
+
+/** Where a registration came from: `file` ones are reloaded, the others are persisted. */
+export type Origin = 'file' | 'api' | 'registrator';
+
+export interface LocalService {
+  readonly service: NodeService;
+  readonly token: string;
+  readonly origin: Origin;
+  /** Whether the servers are known to have exactly this. */
+  inSync: boolean;
+}
+
+export interface LocalCheck {
+  check: HealthCheck;
+  readonly definition: CheckDefinition | undefined;
+  readonly token: string;
+  readonly origin: Origin;
+  inSync: boolean;
+  /** Monotonic time since when the check has been critical. */
+  criticalSinceMs: number | undefined;
+  deferred: Timer | undefined;
+}
+
+/** What is no more here, until the servers have taken it off too. */
+export interface Removal {
+  /** The registration's own. */
+  readonly token: string;
+  readonly origin: Origin;
+  /** The servers refuse it: they are asked again when the next full sync finds it there. */
+  isRefused: boolean;
+  /** The checks of a removed service, which the servers delete with it. */
+  readonly checks?: ReadonlyMap<string, Removal>;
+}
+
+/** What has happened here, for who tells it on. */
+export type LocalNews =
+  | { readonly kind: 'registered' | 'moved' | 'gone'; readonly service: NodeService }
+  | { readonly kind: 'turned'; readonly check: HealthCheck; readonly before: HealthCheck };
+
+export class LocalState {
+  readonly #clock: Clock;
+  readonly #random: Random;
+  #options: LocalStateOptions;
+  readonly #services = new Map<string, LocalService>();
+  readonly #checks = new Map<string, LocalCheck>();
+  readonly #serviceSpellings = new IdSpellings();
+  readonly #checkSpellings = new IdSpellings();
+  /** The same records alone, as the HTTP API reads them. */
+  readonly #serviceRecords = new Records<NodeService>();
+  readonly #checkRecords = new Records<HealthCheck>();
+  readonly #checksOfService = new Map<string, Set<string>>();
+  /** Port → how many services have it. */
+  readonly #ports = new Map<number, number>();
+  /** IDs that differ from the servers or whose removal the servers have not seen. */
+  readonly dirtyServices = new Set<string>();
+  readonly dirtyChecks = new Set<string>();
+  readonly removedServices = new Map<string, Removal>();
+  readonly removedChecks = new Map<string, Removal>();
+  readonly #listeners = new Set<() => void>();
+  readonly #listenersOf = new Map<string, Set<() => void>>();
+  readonly #onDirty: () => void;
+  readonly #onNews: (news: LocalNews) => void;
+
+  constructor(dependencies: {
+    readonly clock: Clock;
+    readonly random: Random;
+    readonly options: LocalStateOptions;
+    /** Called when something differs from the servers. */
+    readonly onDirty: () => void;
+    readonly onNews?: (news: LocalNews) => void;
+  }) {
+    this.#clock = dependencies.clock;
+    this.#random = dependencies.random;
+    this.#options = dependencies.options;
+    this.#onDirty = dependencies.onDirty;
+    this.#onNews = dependencies.onNews ?? (() => undefined);
+  }
+
+  setOptions(options: LocalStateOptions): void {
+    this.#options = options;
+  }
+
+  get services(): ReadonlyMap<string, LocalService> {
+    return this.#services;
+  }
+
+  get checks(): ReadonlyMap<string, LocalCheck> {
+    return this.#checks;
+  }
+
+  /** The services that the catalog stores under this ID. */
+  servicesIgnoringCase(id: string): readonly LocalService[] {
+    return this.#serviceSpellings.find(this.#services, id);
+  }
+
+  /** The checks that the catalog stores under this ID. */
+  checksIgnoringCase(id: string): readonly LocalCheck[] {
+    return this.#checkSpellings.find(this.#checks, id);
+  }
+
+  /** Whether the service was registered as the nested sidecar of another service. */
+  isSidecar(id: string): boolean {
+    return this.#services.get(id)?.service.LocallyRegisteredAsSidecar === true;
+  }
+
+  /** The records as they are now, in the order of their IDs; later changes do not reach them. */
+  get serviceRecords(): OrderedMap<NodeService> {
+    return this.#serviceRecords.now;
+  }
+
+  get checkRecords(): OrderedMap<HealthCheck> {
+    return this.#checkRecords.now;
+  }
+
+  /** The ports that services have, as keys. */
+  get ports(): ReadonlyMap<number, unknown> {
+    return this.#ports;
+  }
+
+  /** IDs of the checks that belong to a service; of "" those of the node itself. */
+  checkIdsOf(serviceId: string): ReadonlySet<string> {
+    return this.#checksOfService.get(serviceId) ?? noIds;
+  }
+
+  /** Calls back after every change, until the returned function is called. */
+  onChange(callback: () => void): () => void {
+    this.#listeners.add(callback);
+    return () => this.#listeners.delete(callback);
+  }
+
+  /** The same for changes that concern one service: its own, and those of the node's checks. */
+  onChangeOf(serviceId: string, callback: () => void): () => void {
+    const listeners = this.#listenersOf.get(serviceId) ?? new Set();
+    this.#listenersOf.set(serviceId, listeners.add(callback));
+    return () => {
+      if (listeners.delete(callback) && listeners.size === 0) this.#listenersOf.delete(serviceId);
+    };
+  }
+
+  setService(entry: Omit<LocalService, 'inSync'>): void {
+    const id = entry.service.ID;
+    const known = this.#services.get(id);
+    if (isReadAgain(known, entry)) return;
+    const before = known?.service;
+    this.#services.set(id, { ...entry, inSync: false });
+    this.#serviceRecords.set(id, entry.service);
+    this.#serviceSpellings.add(id);
+    if (before !== undefined) this.#countPort(before.Port, -1);
+    this.#countPort(entry.service.Port, 1);
+    this.#cancelRemoval(id);
+    this.dirtyServices.add(id);
+    if (before === undefined) this.#onNews({ kind: 'registered', service: entry.service });
+    else if (isElsewhere(before, entry.service)) this.#onNews({ kind: 'moved', service: entry.service });
+    this.#changed(true, id);
+  }
+
+  /** Removes a service and its checks; false when it is unknown. */
+  removeService(id: string): boolean {
+    const entry = this.#services.get(id);
+    if (!entry) return false;
+    const checks = new Map<string, Removal>();
+    for (const checkId of this.checkIdsOf(id)) {
+      const { token, origin } = this.#checks.get(checkId)!;
+      checks.set(checkId, { token, origin, isRefused: false });
+      this.#forgetCheck(checkId);
+    }
+    this.#checksOfService.delete(id);
+    this.#services.delete(id);
+    this.#serviceRecords.delete(id);
+    this.#serviceSpellings.delete(id);
+    this.#countPort(entry.service.Port, -1);
+    this.dirtyServices.delete(id);
+    this.removedServices.set(id, { token: entry.token, origin: entry.origin, isRefused: false, checks });
+    this.#onNews({ kind: 'gone', service: entry.service });
+    this.#changed(true, id);
+    return true;
+  }
+
+  setCheck(entry: Pick<LocalCheck, 'check' | 'definition' | 'token' | 'origin'>): void {
+    const { check } = entry;
+    const previous = this.#checks.get(check.CheckID);
+    if (isReadAgain(previous, entry)) return;
+    previous?.deferred?.cancel();
+    const criticalSinceMs =
+      check.Status === 'critical' ? (previous?.criticalSinceMs ?? this.#clock.monotonicMs()) : undefined;
+    if (previous && previous.check.ServiceID !== check.ServiceID) {
+      this.#checksOfService.get(previous.check.ServiceID)?.delete(check.CheckID);
+      this.#tellThoseOf(previous.check.ServiceID);
+    }
+    this.#checks.set(check.CheckID, { ...entry, inSync: false, criticalSinceMs, deferred: undefined });
+    this.#checkRecords.set(check.CheckID, check);
+    this.#checkSpellings.add(check.CheckID);
+    const ids = this.#checksOfService.get(check.ServiceID) ?? new Set<string>();
+    this.#checksOfService.set(check.ServiceID, ids.add(check.CheckID));
+    this.removedChecks.delete(check.CheckID);
+    this.dirtyChecks.add(check.CheckID);
+    this.#changed(true, check.ServiceID);
+  }
+
+  /** Removes a check; false when it is unknown. */
+  removeCheck(id: string): boolean {
+    const entry = this.#checks.get(id);
+    if (!entry) return false;
+    this.#checksOfService.get(entry.check.ServiceID)?.delete(id);
+    this.#forgetCheck(id);
+    this.removedChecks.set(id, { token: entry.token, origin: entry.origin, isRefused: false });
+    this.#changed(true, entry.check.ServiceID);
+    return true;
+  }
+
+  /**
+   * Records a check's result. A new status goes to the servers at once; a new output alone is stored here and goes
+   * later, because outputs change at every run and would keep every watcher awake. The first output of all goes at
+   * once, too: a check that begins critical would else hide for minutes why it is.
+   */
+  updateCheck(id: string, status: string, output: string): void {
+    const entry = this.#checks.get(id);
+    if (!entry) return;
+    const Output = this.#options.discardCheckOutput ? '' : output;
+    if (entry.check.Status === status && entry.check.Output === Output) return;
+    const news = entry.check.Status !== status || entry.check.Output === '';
+    if (status !== 'critical') entry.criticalSinceMs = undefined;
+    else entry.criticalSinceMs ??= this.#clock.monotonicMs();
+    const before = entry.check;
+    entry.check = { ...before, Status: status, Output };
+    this.#checkRecords.set(id, entry.check);
+    if (before.Status !== status) this.#onNews({ kind: 'turned', check: entry.check, before });
+    const interval = this.#options.checkUpdateIntervalMs;
+    if (!news && entry.inSync && interval > 0) {
+      entry.deferred ??= this.#clock.after(interval / 2 + this.#random.next() * interval, () => {
+        entry.deferred = undefined;
+        if (this.#checks.get(id) !== entry) return;
+        entry.inSync = false;
+        this.dirtyChecks.add(id);
+        this.#onDirty();
+      });
+      this.#changed(false, before.ServiceID);
+      return;
+    }
+    entry.deferred?.cancel();
+    entry.deferred = undefined;
+    entry.inSync = false;
+    this.dirtyChecks.add(id);
+    this.#changed(true, before.ServiceID);
+  }
+
+  /** Finds the services with checks that have been critical for longer than their definition allows. */
+  *findingToReap(nowMs: number, minimumMs: number): Generator<void, ReadonlySet<string>> {
+    const ids = new Set<string>();
+    for (const { check, definition, criticalSinceMs } of this.#checks.values()) {
+      yield;
+      const limit = definition?.deregisterCriticalServiceAfterMs;
+      if (limit === undefined || limit <= 0 || check.ServiceID === '' || criticalSinceMs === undefined) continue;
+      if (nowMs - criticalSinceMs > Math.max(limit, minimumMs)) ids.add(check.ServiceID);
+    }
+    return ids;
+  }
+
+  markServiceInSync(id: string, service: NodeService): void {
+    const entry = this.#services.get(id);
+    if (entry?.service !== service) return;
+    entry.inSync = true;
+    this.dirtyServices.delete(id);
+  }
+
+  markCheckInSync(id: string, check: HealthCheck): void {
+    const entry = this.#checks.get(id);
+    if (entry?.check !== check) return;
+    entry.inSync = true;
+    entry.deferred?.cancel();
+    entry.deferred = undefined;
+    this.dirtyChecks.delete(id);
+  }
+
+  markServiceDirty(id: string): void {
+    const entry = this.#services.get(id);
+    if (!entry) return;
+    entry.inSync = false;
+    this.dirtyServices.add(id);
+  }
+
+  markCheckDirty(id: string): void {
+    const entry = this.#checks.get(id);
+    if (!entry) return;
+    entry.inSync = false;
+    this.dirtyChecks.add(id);
+  }
+
+  /** Takes over what the catalog decides: tags with `EnableTagOverride`, and addresses that servers give. */
+  takeOver(id: string, decided: Partial<Pick<NodeService, 'Tags' | 'TaggedAddresses'>>): void {
+    const entry = this.#services.get(id);
+    if (!entry) return;
+    const service = { ...entry.service, ...decided };
+    this.#services.set(id, { ...entry, service });
+    this.#serviceRecords.set(id, service);
+    this.#changed(false, id);
+  }
+
+  /** The service stays in the catalog, so the checks that its removal would have deleted are removed one by one. */
+  #cancelRemoval(serviceId: string): void {
+    for (const [id, removal] of this.removedServices.get(serviceId)?.checks ?? []) {
+      if (!this.#checks.has(id)) this.removedChecks.set(id, removal);
+    }
+    this.removedServices.delete(serviceId);
+  }
+
+  #countPort(port: number, by: 1 | -1): void {
+    const count = (this.#ports.get(port) ?? 0) + by;
+    if (count === 0) this.#ports.delete(port);
+    else this.#ports.set(port, count);
+  }
+
+  #forgetCheck(id: string): void {
+    this.#checks.get(id)?.deferred?.cancel();
+    this.#checks.delete(id);
+    this.#checkRecords.delete(id);
+    this.#checkSpellings.delete(id);
+    this.dirtyChecks.delete(id);
+  }
+
+  #tellThoseOf(serviceId: string): void {
+    const concerned = serviceId === '' ? [...this.#listenersOf.values()] : [this.#listenersOf.get(serviceId) ?? []];
+    for (const listener of concerned.flatMap((listeners) => [...listeners])) listener();
+  }
+
+  /** @param serviceId "" for the node */
+  #changed(dirty: boolean, serviceId: string): void {
+    for (const listener of [...this.#listeners]) listener();
+    this.#tellThoseOf(serviceId);
+    if (dirty) this.#onDirty();
+  }
+}
+
+/** Whether a reload has found in the files what stands there already: nobody need hear of it. */
+function isReadAgain<T extends { readonly origin: Origin }>(known: T | undefined, entry: T): boolean {
+  if (known?.origin !== 'file') return false;
+  return Object.entries(entry).every(([field, value]) => isDeepStrictEqual(known[field as keyof T], value));
+}
+
+/** Records that change, and what they are at a moment: a copy costs next to nothing (ordered-map.ts). */
+class Records<T> {
+  readonly #map = new OrderedMap<T>();
+  #now: OrderedMap<T> | undefined;
+
+  get now(): OrderedMap<T> {
+    return (this.#now ??= this.#map.clone());
+  }
+
+  set(id: string, record: T): void {
+    this.#now = undefined;
+    this.#map.set(id, record);
+  }
+
+  delete(id: string): void {
+    this.#now = undefined;
+    this.#map.delete(id);
+  }
+}
+
+const noIds: ReadonlySet<string> = new Set();
+
+function isElsewhere(before: NodeService, now: NodeService): boolean {
+  return before.Service !== now.Service || before.Address !== now.Address || before.Port !== now.Port;
+}

@@ -1,0 +1,406 @@
+/**
+ * Registrations that must survive a restart, in Consul's own files and format, so that either program can take over the
+ * other's data directory: `services/<md5>`, `checks/<md5>`, `checks/state/<md5>`.
+ */
+import { createHash } from 'node:crypto';
+import { encodeGoJson, parseGoJson } from '../../codec/index.ts';
+import { withFloats } from '../../http/index.ts';
+import type { Clock, FileStore, Logger } from '../../interfaces/index.ts';
+import {
+  type CheckDefinition,
+  type CheckStatus,
+  checkStatuses,
+  emptyCheckDefinition,
+  emptyConnect,
+  emptyProxy,
+  type HealthCheck,
+  type NodeService,
+  type Locality,
+} from '../../model/index.ts';
+
+interface PersistedToken {
+  readonly token: string;
+  /** Set for files of Consul and of earlier versions, which stored the default token like an explicit one. */
+  readonly tokenMayBeDefault?: true;
+}
+
+export interface PersistedService extends PersistedToken {
+  readonly service: NodeService;
+}
+
+export interface PersistedCheck extends PersistedToken {
+  readonly check: HealthCheck;
+  readonly definition: CheckDefinition | undefined;
+  /** Of our registrator, which may do what the API may not; Consul passes the field over. */
+  readonly fromRegistrator?: true;
+}
+
+/** What a check said last. */
+export interface PersistedCheckState {
+  readonly status: CheckStatus;
+  readonly output: string;
+  /** Of a TTL check: wall time at which it expires unless it is updated, ms. Others say it until they run again. */
+  readonly expiresAtMs: number | undefined;
+}
+
+/** What was registered is in force, but a restart would not bring it back (or bring back what was removed). */
+export class PersistenceError extends Error {
+  constructor(what: string, cause: unknown) {
+    super(
+      `${what} in the data directory: ${(cause as Error).message}. It holds until the agent is restarted; ` +
+        'mend the disk, then register again',
+      { cause },
+    );
+    this.name = 'PersistenceError';
+  }
+}
+
+const nanosecondsPerMs = 1e6;
+
+const foreignServicesFile = 'file-check-services.json';
+
+function fileName(id: string): string {
+  return createHash('md5').update(id).digest('hex');
+}
+
+export class Persistence {
+  readonly #files: FileStore;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  /** The last operation under way on each path: two on one file keep the order in which they were asked for. */
+  readonly #pending = new Map<string, Promise<void>>();
+  /** Whether the last state of a check could not be saved: said once, not at every update. */
+  #statesFail = false;
+
+  constructor(dependencies: { readonly files: FileStore; readonly clock: Clock; readonly logger: Logger }) {
+    this.#files = dependencies.files;
+    this.#clock = dependencies.clock;
+    this.#logger = dependencies.logger;
+  }
+
+  /** @throws PersistenceError; the file is as it was. */
+  async saveService({ service, token }: PersistedService): Promise<void> {
+    const { CreateIndex: _create, ModifyIndex: _modify, ...Service } = service;
+    await this.#write(`services/${fileName(service.ID)}`, {
+      ...tokenDocument(token),
+      Service,
+      Source: 'remote',
+      LocallyRegisteredAsSidecar: service.LocallyRegisteredAsSidecar ?? false,
+    });
+  }
+
+  /** @throws PersistenceError */
+  async removeService(id: string): Promise<void> {
+    await this.#remove(`services/${fileName(id)}`);
+  }
+
+  /** @throws PersistenceError; the file is as it was. */
+  async saveCheck({ check, definition, token, fromRegistrator }: PersistedCheck): Promise<void> {
+    const { CreateIndex: _create, ModifyIndex: _modify, ...Check } = check;
+    await this.#write(`checks/${fileName(check.CheckID)}`, {
+      Check,
+      ChkType: definition === undefined ? null : checkTypeDocument(definition),
+      ...tokenDocument(token),
+      Source: 'remote',
+      ...(fromRegistrator === true ? { FromRegistrator: true } : {}),
+    });
+  }
+
+  /** @throws PersistenceError */
+  async removeCheck(id: string): Promise<void> {
+    await Promise.all([this.removeCheckRegistration(id), this.#remove(`checks/state/${fileName(id)}`)]);
+  }
+
+  /** Of a check that a file defines now; what it said stays. @throws PersistenceError */
+  async removeCheckRegistration(id: string): Promise<void> {
+    await this.#remove(`checks/${fileName(id)}`);
+  }
+
+  /** Where it cannot be saved it is done without. */
+  async saveCheckState(id: string, state: PersistedCheckState): Promise<void> {
+    // 0 is for the others: Consul reads states of TTL checks only, and has none that expired in 1970.
+    const Expires = Math.floor((state.expiresAtMs ?? 0) / 1000);
+    const path = `checks/state/${fileName(id)}`;
+    const document = encodeGoJson({ CheckID: id, Output: state.output, Status: state.status, Expires });
+    // Rewritten at every update of a TTL check, and worth one TTL or interval at most: not synced.
+    try {
+      await this.#inOrder(path, () => this.#files.write(path, document, { sync: false }));
+      this.#statesFail = false;
+    } catch (error) {
+      if (this.#statesFail) return;
+      this.#statesFail = true;
+      this.#logger.error('states of checks cannot be saved; after a restart these checks begin critical', { error });
+    }
+  }
+
+  async services(): Promise<readonly PersistedService[]> {
+    return this.#readAll('services', (document) => {
+      const Service = object(document['Service']);
+      const service: NodeService = {
+        Kind: text(Service['Kind']),
+        ID: text(Service['ID']),
+        Service: text(Service['Service']),
+        Tags: (Service['Tags'] as readonly string[] | null | undefined) ?? null,
+        Address: text(Service['Address']),
+        TaggedAddresses: (Service['TaggedAddresses'] as NodeService['TaggedAddresses']) ?? {},
+        Meta: (Service['Meta'] as NodeService['Meta']) ?? null,
+        Port: Number(Service['Port'] ?? 0),
+        ...(Service['SocketPath'] ? { SocketPath: text(Service['SocketPath']) } : {}),
+        ...(Service['Locality'] ? { Locality: Service['Locality'] as Locality } : {}),
+        Weights: (Service['Weights'] as NodeService['Weights']) ?? { Passing: 1, Warning: 1 },
+        EnableTagOverride: Service['EnableTagOverride'] === true,
+        Proxy: (Service['Proxy'] as NodeService['Proxy'] | undefined) ?? emptyProxy,
+        Connect: (Service['Connect'] as NodeService['Connect'] | undefined) ?? emptyConnect,
+        ...(document['LocallyRegisteredAsSidecar'] === true ? { LocallyRegisteredAsSidecar: true } : {}),
+        CreateIndex: 0,
+        ModifyIndex: 0,
+      };
+      if (service.ID === '' || service.Service === '') throw new Error('no service in it');
+      return { service, ...tokenOf(document) };
+    });
+  }
+
+  /** Persisted checks, critical as they are before anybody has looked; {@link checkStates} has what they said since. */
+  async checks(): Promise<readonly PersistedCheck[]> {
+    return this.#readAll('checks', (document) => {
+      const Check = object(document['Check']);
+      const check: HealthCheck = {
+        Node: text(Check['Node']),
+        CheckID: text(Check['CheckID']),
+        Name: text(Check['Name']),
+        Status: 'critical',
+        Notes: text(Check['Notes']),
+        Output: text(Check['Output']),
+        ServiceID: text(Check['ServiceID']),
+        ServiceName: text(Check['ServiceName']),
+        ServiceTags: (Check['ServiceTags'] as readonly string[] | null | undefined) ?? null,
+        Type: text(Check['Type']),
+        Definition: emptyCheckDefinition,
+        CreateIndex: 0,
+        ModifyIndex: 0,
+      };
+      if (check.CheckID === '') throw new Error('no check in it');
+      const type = document['ChkType'];
+      return {
+        check,
+        definition: type == null ? undefined : checkDefinitionOf(object(type)),
+        ...tokenOf(document),
+        ...(document['FromRegistrator'] === true ? { fromRegistrator: true } : {}),
+      };
+    });
+  }
+
+  /** What each check said last, by its id. A TTL check whose time is over says nothing. */
+  async checkStates(): Promise<Map<string, PersistedCheckState>> {
+    const states = new Map<string, PersistedCheckState>();
+    for (const name of await this.#list('checks/state')) {
+      const path = `checks/state/${name}`;
+      try {
+        const document = object(parseGoJson((await this.#files.read(path)) ?? ''));
+        const status = checkStatuses.find((known) => known === document['Status']);
+        const expires = Number(document['Expires']);
+        const expiresAtMs = expires === 0 ? undefined : expires * 1000;
+        if (status !== undefined && (expiresAtMs === undefined || expiresAtMs > this.#clock.wallMs())) {
+          states.set(text(document['CheckID']), { status, output: text(document['Output']), expiresAtMs });
+          continue;
+        }
+      } catch (error) {
+        this.#logger.warn('unreadable check state ignored; it is written anew with the next update', {
+          file: path,
+          error,
+        });
+      }
+      await this.#remove(path).catch(() => undefined);
+    }
+    return states;
+  }
+
+  /** The services from the API or from containers that checks of configuration files belong to. */
+  async foreignServiceIds(): Promise<readonly string[]> {
+    try {
+      const ids = object(parseGoJson((await this.#files.read(foreignServicesFile)) ?? '{}'))['ServiceIDs'];
+      return Array.isArray(ids) ? ids.map(text) : [];
+    } catch (error) {
+      this.#logger.warn('Ignored an unreadable file in the data directory', { file: foreignServicesFile, error });
+      return [];
+    }
+  }
+
+  /** @throws PersistenceError */
+  async saveForeignServiceIds(ids: readonly string[]): Promise<void> {
+    await this.#write(foreignServicesFile, { ServiceIDs: ids });
+  }
+
+  /** Of a check that is no more, or says nothing yet. */
+  async removeCheckState(id: string): Promise<void> {
+    await this.#remove(`checks/state/${fileName(id)}`).catch(() => undefined);
+  }
+
+  async #write(path: string, document: object): Promise<void> {
+    const text = encodeGoJson(document);
+    // Synced: a registration that was answered must survive the host's power cut.
+    await this.#said('a registration could not be saved', path, () => this.#files.write(path, text, { sync: true }));
+  }
+
+  async #remove(path: string): Promise<void> {
+    await this.#said('a registration could not be removed', path, () => this.#files.remove(path));
+  }
+
+  async #said(failure: string, path: string, operation: () => Promise<void>): Promise<void> {
+    try {
+      await this.#inOrder(path, operation);
+    } catch (error) {
+      this.#logger.error(`${failure} in the data directory`, { file: path, error });
+      throw new PersistenceError(failure, error);
+    }
+  }
+
+  async #inOrder(path: string, operation: () => Promise<void>): Promise<void> {
+    const before = this.#pending.get(path);
+    const after = before === undefined ? operation() : before.then(operation, operation);
+    this.#pending.set(path, after);
+    try {
+      await after;
+    } finally {
+      if (this.#pending.get(path) === after) this.#pending.delete(path);
+    }
+  }
+
+  async #list(directory: string): Promise<readonly string[]> {
+    return this.#files.list(directory).catch((error: unknown) => {
+      this.#logger.error('registrations cannot be read; register again what is missing', { directory, error });
+      return [];
+    });
+  }
+
+  async #readAll<T>(
+    directory: string,
+    decode: (document: Readonly<Record<string, unknown>>) => T,
+  ): Promise<readonly T[]> {
+    const found: T[] = [];
+    for (const name of await this.#list(directory)) {
+      const path = `${directory}/${name}`;
+      try {
+        const content = await this.#files.read(path);
+        if (content === undefined) continue;
+        // Registrations hold no bigint: a long integer in a file was a float when it was written.
+        found.push(decode(object(withFloats(parseGoJson(content)))));
+      } catch (error) {
+        // One bad file must not keep the agent, or the other registrations, from starting.
+        this.#logger.error('unreadable registration skipped; delete the file, or register again', {
+          file: path,
+          error,
+        });
+      }
+    }
+    return found;
+  }
+}
+
+function object(value: unknown): Readonly<Record<string, unknown>> {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw new Error('not a JSON object');
+  return value as Readonly<Record<string, unknown>>;
+}
+
+function text(value: unknown): string {
+  return typeof value === 'string' ? value : '';
+}
+
+/** Consul ignores the additional field. */
+function tokenDocument(token: string): object {
+  return { Token: token, ...(token === '' ? {} : { TokenIsExplicit: true }) };
+}
+
+function tokenOf(document: Readonly<Record<string, unknown>>): PersistedToken {
+  const token = text(document['Token']);
+  return token === '' || document['TokenIsExplicit'] === true ? { token } : { token, tokenMayBeDefault: true };
+}
+
+/** Consul's `CheckType` document; durations in ns. */
+function checkTypeDocument(definition: CheckDefinition): object {
+  const duration = (ms: number | undefined): number => Math.round((ms ?? 0) * nanosecondsPerMs);
+  return {
+    CheckID: definition.id ?? '',
+    Name: definition.name ?? '',
+    Status: definition.status ?? '',
+    Notes: definition.notes ?? '',
+    ScriptArgs: definition.scriptArgs ?? null,
+    HTTP: definition.http ?? '',
+    Header: definition.header ?? null,
+    Method: definition.method ?? '',
+    Body: definition.body ?? '',
+    TCP: definition.tcp ?? '',
+    Interval: duration(definition.intervalMs),
+    AliasNode: definition.aliasNode ?? '',
+    AliasService: definition.aliasService ?? '',
+    DockerContainerID: definition.dockerContainerId ?? '',
+    Shell: definition.shell ?? '',
+    GRPC: definition.grpc ?? '',
+    GRPCUseTLS: definition.grpcUseTls ?? false,
+    TLSServerName: definition.tlsServerName,
+    DisableRedirects: definition.disableRedirects,
+    TCPUseTLS: definition.tcpUseTls,
+    UDP: definition.udp,
+    H2PING: definition.h2ping,
+    H2PingUseTLS: definition.h2pingUseTls,
+    OSService: definition.osService,
+    FailuresBeforeWarning: definition.failuresBeforeWarning,
+    TLSSkipVerify: definition.tlsSkipVerify ?? false,
+    Timeout: duration(definition.timeoutMs),
+    TTL: duration(definition.ttlMs),
+    SuccessBeforePassing: definition.successBeforePassing ?? 0,
+    FailuresBeforeCritical: definition.failuresBeforeCritical ?? 0,
+    DeregisterCriticalServiceAfter: duration(definition.deregisterCriticalServiceAfterMs),
+    OutputMaxSize: definition.outputMaxSize ?? 0,
+  };
+}
+
+function checkDefinitionOf(document: Readonly<Record<string, unknown>>): CheckDefinition {
+  const strings: Readonly<Record<string, keyof CheckDefinition>> = {
+    CheckID: 'id',
+    Name: 'name',
+    Status: 'status',
+    Notes: 'notes',
+    HTTP: 'http',
+    Method: 'method',
+    Body: 'body',
+    TCP: 'tcp',
+    AliasNode: 'aliasNode',
+    AliasService: 'aliasService',
+    DockerContainerID: 'dockerContainerId',
+    Shell: 'shell',
+    GRPC: 'grpc',
+    TLSServerName: 'tlsServerName',
+    UDP: 'udp',
+    H2PING: 'h2ping',
+    OSService: 'osService',
+  };
+  const durations: Readonly<Record<string, keyof CheckDefinition>> = {
+    Interval: 'intervalMs',
+    Timeout: 'timeoutMs',
+    TTL: 'ttlMs',
+    DeregisterCriticalServiceAfter: 'deregisterCriticalServiceAfterMs',
+  };
+  const others: Readonly<Record<string, keyof CheckDefinition>> = {
+    ScriptArgs: 'scriptArgs',
+    Header: 'header',
+    GRPCUseTLS: 'grpcUseTls',
+    TLSSkipVerify: 'tlsSkipVerify',
+    DisableRedirects: 'disableRedirects',
+    TCPUseTLS: 'tcpUseTls',
+    H2PingUseTLS: 'h2pingUseTls',
+    FailuresBeforeWarning: 'failuresBeforeWarning',
+    SuccessBeforePassing: 'successBeforePassing',
+    FailuresBeforeCritical: 'failuresBeforeCritical',
+    OutputMaxSize: 'outputMaxSize',
+  };
+  const definition: Partial<Record<keyof CheckDefinition, unknown>> = {};
+  for (const [key, field] of Object.entries(strings)) if (document[key]) definition[field] = text(document[key]);
+  for (const [key, field] of Object.entries(durations)) {
+    if (document[key]) definition[field] = Number(document[key]) / nanosecondsPerMs;
+  }
+  for (const [key, field] of Object.entries(others)) if (document[key]) definition[field] = document[key];
+  // Its default is true.
+  if (document['H2PingUseTLS'] === false) definition.h2pingUseTls = false;
+  return definition as CheckDefinition;
+}

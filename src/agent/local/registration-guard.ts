@@ -1,0 +1,105 @@
+/**
+ * Admits changes to the agent's own services and checks: ACL permissions first, then the script-check setting. The
+ * registry calls it in the same turn in which it applies the change, so the owner of an ID cannot change in between.
+ */
+import { AgentRequestError } from '../../http/index.ts';
+import {
+  type CheckDefinition,
+  checkTypeOf,
+  consulServiceId,
+  consulServiceName,
+  type NodeService,
+} from '../../model/index.ts';
+import {
+  type Authorizer,
+  missingPermission,
+  type RegistrationChange,
+  type RegistrationView,
+} from '../../server/index.ts';
+import type { CheckRegistration } from './definitions.ts';
+import { scriptRefusal } from './file-definitions.ts';
+import type { LocalState, Origin } from './local-state.ts';
+import { sidecarIdOf } from './sidecar.ts';
+
+/** Which script and docker checks may be registered. */
+export interface ScriptPermissions {
+  readonly fromApi: boolean;
+  readonly fromFiles: boolean;
+}
+
+/** Everything that one request changes, nested definitions included. */
+export interface LocalChanges {
+  readonly services?: readonly NodeService[];
+  readonly checks?: readonly CheckRegistration[];
+  readonly removedServiceIds?: readonly string[];
+  /** Checks that are removed or get a new status. */
+  readonly changedCheckIds?: readonly string[];
+}
+
+const remoteScriptsDisabled =
+  "Scripts are disabled on this agent from remote calls; to enable, configure 'enable_script_checks' to true";
+
+export class RegistrationGuard {
+  readonly #state: LocalState;
+  readonly #nodeName: string;
+  readonly #scripts: ScriptPermissions;
+  readonly #view: RegistrationView;
+
+  constructor(state: LocalState, options: { readonly nodeName: string; readonly scripts: ScriptPermissions }) {
+    this.#state = state;
+    this.#nodeName = options.nodeName;
+    this.#scripts = options.scripts;
+    this.#view = {
+      nodeName: () => options.nodeName,
+      nodeNameById: () => undefined,
+      serviceNames: (_, id) => [
+        ...state.servicesIgnoringCase(id).map(({ service }) => service.Service),
+        // The leader registers this service, so the local state does not contain it.
+        ...(id.toLowerCase() === consulServiceId ? [consulServiceName] : []),
+      ],
+      checkServiceIds: (_, id) => state.checksIgnoringCase(id).map(({ check }) => check.ServiceID),
+    };
+  }
+
+  /**
+   * @param authorizer the caller's permissions; null without ACLs and for files and containers, whose tokens the servers
+   * check during the sync.
+   * @throws AgentRequestError 403 for a missing permission, 500 for a script check that the configuration forbids.
+   */
+  admit(changes: LocalChanges, origin: Origin, authorizer: Authorizer | null): void {
+    const missing = authorizer === null ? undefined : missingPermission(authorizer, this.#view, this.#list(changes));
+    if (missing !== undefined) {
+      throw new AgentRequestError(403, `Permission denied: Missing ${missing.right} on ${missing.name}`);
+    }
+    for (const { definition } of changes.checks ?? []) {
+      const refusal = this.scriptRefusal(definition, origin);
+      if (refusal !== undefined) throw new AgentRequestError(500, refusal);
+    }
+  }
+
+  /** The reason why the configuration forbids this check, if it does. */
+  scriptRefusal(definition: CheckDefinition, origin: Origin): string | undefined {
+    const type = checkTypeOf(definition);
+    if (type !== 'script' && type !== 'docker') return undefined;
+    // The registrator's docker checks run inside the container that asks for them, with that container's rights only.
+    if (origin === 'registrator' && type === 'docker') return undefined;
+    if (origin === 'file') return scriptRefusal(definition, this.#scripts.fromFiles);
+    return this.#scripts.fromApi ? undefined : remoteScriptsDisabled;
+  }
+
+  *#list(changes: LocalChanges): Generator<RegistrationChange, void> {
+    const node = this.#nodeName;
+    for (const service of changes.services ?? []) yield { kind: 'set-service', node, service };
+    for (const { check, definition } of changes.checks ?? []) {
+      const aliasServiceId = definition.aliasNode ? '' : (definition.aliasService ?? '');
+      yield { kind: 'set-check', node, checkId: check.CheckID, serviceId: check.ServiceID, aliasServiceId };
+      // Such a check can deregister its service, which removes the sidecar too.
+      const sidecarId = sidecarIdOf(check.ServiceID);
+      if ((definition.deregisterCriticalServiceAfterMs ?? 0) > 0 && this.#state.isSidecar(sidecarId)) {
+        yield { kind: 'delete-service', node, serviceId: sidecarId };
+      }
+    }
+    for (const serviceId of changes.removedServiceIds ?? []) yield { kind: 'delete-service', node, serviceId };
+    for (const checkId of changes.changedCheckIds ?? []) yield { kind: 'delete-check', node, checkId };
+  }
+}

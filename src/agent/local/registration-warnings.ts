@@ -1,0 +1,69 @@
+/**
+ * What is odd about a service that is registered all the same, as Consul takes it: nobody will reach it, and the one who
+ * registered it hears nothing. Each thing is said when it is new, not at every registration.
+ */
+import { isIPv6 } from 'node:net';
+import type { LogFields } from '../../interfaces/index.ts';
+import { type NodeService, serviceNameDnsProblem, serviceTagDnsProblem } from '../../model/index.ts';
+
+export interface Advice {
+  readonly message: string;
+  readonly fields: LogFields;
+}
+
+const portMax = 65_535;
+
+/** @param before the service of the same ID that it replaces. */
+export function registrationAdvice(service: NodeService, before: NodeService | undefined): readonly Advice[] {
+  const known = new Set(before === undefined ? [] : adviceOn(before).map(keyOf));
+  return adviceOn(service).filter((advice) => !known.has(keyOf(advice)));
+}
+
+function keyOf({ message, fields }: Advice): string {
+  return JSON.stringify([message, fields]);
+}
+
+function adviceOn(service: NodeService): readonly Advice[] {
+  const advice: Advice[] = [];
+  const add = (message: string, fields: LogFields): void => void advice.push({ message, fields });
+  const name = serviceNameDnsProblem(service.Service);
+  if (name !== undefined) {
+    add('Service name will not be discoverable via DNS', { service: service.Service, reason: name });
+  }
+  for (const tag of service.Tags ?? []) {
+    const reason = serviceTagDnsProblem(tag);
+    if (reason !== undefined) {
+      add('Service tag will not be discoverable via DNS', { service: service.ID, tag, reason });
+    }
+  }
+  const places = Object.entries(service.TaggedAddresses ?? {}).map(
+    ([tag, { Address, Port }]) => [`tagged address ${tag}`, Address, Port] as const,
+  );
+  const seen = new Set<string>();
+  for (const [what, address, port] of [['address', service.Address, service.Port] as const, ...places]) {
+    const place = `${address} ${port}`;
+    if (seen.has(place)) continue;
+    seen.add(place);
+    if (port < 0 || port > portMax) {
+      add('Service port does not exist, and DNS will answer with another one', {
+        service: service.ID,
+        port,
+        expected: `0 to ${portMax}`,
+      });
+    }
+    if (isMoreThanHost(address)) {
+      add(`Service ${what} will not be found`, {
+        service: service.ID,
+        address,
+        expected: 'an IP address or a host name alone; the port goes into Port',
+      });
+    }
+  }
+  return advice;
+}
+
+/** A URL, `host:port`, a path or a blank; the path of a Unix socket is one's own affair. */
+function isMoreThanHost(address: string): boolean {
+  if (address.startsWith('/') || address.startsWith('unix:') || isIPv6(address)) return false;
+  return /[\s/:]/.test(address);
+}

@@ -1,0 +1,65 @@
+/** The registrator's backend inside this agent: no HTTP, no copy, the registry itself. */
+import { AgentRequestError } from '../../http/index.ts';
+import { type CheckStatus, type ServiceDefinition, serviceMaintenanceCheckPrefix } from '../../model/index.ts';
+import type { HeldService, RegistrationBackend } from '../../registrator/index.ts';
+import type { LocalState } from './local-state.ts';
+import type { Registry } from './registry.ts';
+
+export function createLocalBackend(state: LocalState, registry: Registry): RegistrationBackend {
+  const held = (id: string): HeldService => {
+    const { service, origin } = state.services.get(id)!;
+    const checks = new Map(
+      [...state.checkIdsOf(id)]
+        .filter((checkId) => !checkId.startsWith(serviceMaintenanceCheckPrefix))
+        .map((checkId) => {
+          const { check } = state.checks.get(checkId)!;
+          return [checkId, { status: check.Status, output: check.Output, type: check.Type }] as const;
+        }),
+    );
+    return {
+      id,
+      name: service.Service,
+      address: service.Address,
+      port: service.Port,
+      tags: service.Tags ?? [],
+      meta: service.Meta ?? {},
+      isFromFile: origin === 'file',
+      checks,
+    };
+  };
+  return {
+    name: 'this agent',
+    async list() {
+      return new Map([...state.services.keys()].map((id) => [id, held(id)]));
+    },
+    async holders(serviceId, checkIds) {
+      const checks = new Map<string, string>();
+      for (const id of checkIds) {
+        const entry = state.checks.get(id);
+        if (entry !== undefined) checks.set(id, entry.check.ServiceID);
+      }
+      return { service: state.services.has(serviceId) ? held(serviceId) : undefined, checks };
+    },
+    async register(definition: ServiceDefinition, _signal, others) {
+      await registry
+        .registerService(definition, {
+          token: definition.token ?? '',
+          replaceExistingChecks: true,
+          origin: 'registrator',
+          keepsCheck: (id) => others?.keep.includes(id) === true || state.checks.get(id)?.origin === 'file',
+        })
+        .catch(refuse);
+    },
+    async deregister(serviceId: string) {
+      await registry.deregisterService(serviceId, 'registrator').catch(refuse);
+    },
+    async setCheckStatus(checkId: string, status: CheckStatus, output: string) {
+      await registry.updateTtlCheck(checkId, status, output, 'registrator').catch(refuse);
+    },
+  };
+}
+
+/** This agent is always reachable. An error without a status would suspend the registration of all containers. */
+function refuse(error: unknown): never {
+  throw error instanceof AgentRequestError ? error : new AgentRequestError(500, String(error));
+}

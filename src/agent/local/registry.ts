@@ -1,0 +1,613 @@
+/**
+ * The registry: services and checks come and go here, whoever asks (a file, the HTTP API, the registrator). One call
+ * changes local state, starts or stops the checks, writes what must survive to disk and carries the change to the
+ * servers, in that order; the first two are synchronous, so a reader never sees half a registration.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { CheckTypeError, type Checks } from '../../checks/index.ts';
+import { AgentRequestError } from '../../http/index.ts';
+import { type Clock, inTurns, type Logger, pacer, type Timer, visitInTurns } from '../../interfaces/index.ts';
+import { WideSet } from '../../lib/index.ts';
+import {
+  type CheckDefinition,
+  checkDefinitionProblem,
+  checkTypeOf,
+  type CheckStatus,
+  checkStatuses,
+  definedFieldProblem,
+  emptyCheckDefinition,
+  type HealthCheck,
+  nodeMaintenanceCheckId,
+  type NodeService,
+  type ServiceDefinition,
+  serviceDefinitionProblem,
+  serviceMaintenanceCheckPrefix,
+  taggedAddressesProblem,
+} from '../../model/index.ts';
+import { isContainerCheckId, ownershipOf } from '../../registrator/index.ts';
+import type { Authorizer } from '../../server/index.ts';
+import type { AntiEntropy } from './anti-entropy.ts';
+import type { CapturedTokens } from './captured-tokens.ts';
+import {
+  type CheckRegistration,
+  checkRegistration,
+  type ServiceRegistration,
+  serviceRegistrations,
+} from './definitions.ts';
+import { collectFileServiceIds, type FilePlan, type FileRules, planFileDefinitions } from './file-definitions.ts';
+import type { LocalState, Origin } from './local-state.ts';
+import { type PersistedCheckState, type PersistedService, type Persistence, PersistenceError } from './persistence.ts';
+import { RegistrationGuard, type ScriptPermissions } from './registration-guard.ts';
+import { registrationAdvice } from './registration-warnings.ts';
+import { sidecarIdOf, sidecarOf } from './sidecar.ts';
+
+/** How often services that were critical for too long are looked for (ms). */
+const reapIntervalMs = 30_000;
+/** The shortest `deregister_critical_service_after` (ms). */
+const reapAfterMinimumMs = 60_000;
+
+const defaultNodeMaintenanceReason =
+  'Maintenance mode is enabled for this node, but no reason was provided. This is a default message.';
+const defaultServiceMaintenanceReason =
+  'Maintenance mode is enabled for this service, but no reason was provided. This is a default message.';
+
+export interface RegistryOptions {
+  readonly nodeName: string;
+  readonly scripts: ScriptPermissions;
+  readonly sidecarPorts: { readonly min: number; readonly max: number };
+}
+
+interface RequestOptions {
+  readonly token: string;
+  readonly origin: Origin;
+  /** The permissions of an API client while ACLs are on. */
+  readonly authorizer?: Authorizer | null;
+}
+
+interface RegisterOptions extends RequestOptions {
+  readonly replaceExistingChecks: boolean;
+  /** Which checks stay although they are replaced and not among the definition's own. */
+  readonly keepsCheck?: (checkId: string) => boolean;
+}
+
+export class Registry {
+  readonly #state: LocalState;
+  readonly #checks: Checks;
+  readonly #antiEntropy: AntiEntropy;
+  readonly #persistence: Persistence | undefined;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #options: RegistryOptions;
+  readonly #guard: RegistrationGuard;
+  readonly #capturedTokens: CapturedTokens | undefined;
+  /** Services from other origins that checks of files belong to. They can be gone at the next start or reload. */
+  #foreignServiceIds: ReadonlySet<string> = new Set();
+  #reaper: Timer | undefined;
+  #stopped = false;
+  /** The last exchange of file definitions: two at once would leave parts of both. */
+  #exchange: Promise<void> = Promise.resolve();
+  /** What checks said before the agent was restarted, until they are registered again; undefined before it is read. */
+  #remembered: Map<string, PersistedCheckState> | undefined;
+  /** Checks that have said something, now or before the restart. */
+  readonly #haveSpoken = new Set<string>();
+
+  constructor(dependencies: {
+    readonly state: LocalState;
+    readonly checks: Checks;
+    readonly antiEntropy: AntiEntropy;
+    /** undefined: nothing survives a restart (`-dev` without a data directory). */
+    readonly persistence: Persistence | undefined;
+    readonly clock: Clock;
+    readonly logger: Logger;
+    readonly options: RegistryOptions;
+    readonly capturedTokens?: CapturedTokens;
+  }) {
+    this.#state = dependencies.state;
+    this.#checks = dependencies.checks;
+    this.#antiEntropy = dependencies.antiEntropy;
+    this.#persistence = dependencies.persistence;
+    this.#clock = dependencies.clock;
+    this.#logger = dependencies.logger;
+    this.#options = dependencies.options;
+    this.#guard = new RegistrationGuard(dependencies.state, dependencies.options);
+    this.#capturedTokens = dependencies.capturedTokens;
+  }
+
+  start(): void {
+    this.#reaper = this.#clock.after(reapIntervalMs, () => {
+      void this.#reap();
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    this.#reaper?.cancel();
+    await this.#checks.stop();
+  }
+
+  /**
+   * Registers a service with its checks, replacing one of the same ID. Checks that exist keep status and output.
+   * @throws AgentRequestError for what the user can mend; nothing is changed then.
+   */
+  async registerService(definition: ServiceDefinition, options: RegisterOptions): Promise<void> {
+    const { origin, token, authorizer = null } = options;
+    const problem = serviceDefinitionProblem(definition);
+    if (problem !== null) throw new AgentRequestError(400, problem);
+    const addressProblem = taggedAddressesProblem(definition.taggedAddresses ?? {});
+    if (addressProblem !== null) throw new AgentRequestError(500, addressProblem);
+    const sidecar = sidecarOf(definition, {
+      ...this.#options.sidecarPorts,
+      used: this.#state.ports,
+      current: this.#state.services.get(sidecarIdOf(definition.id || definition.name))?.service.Port,
+    });
+    if (typeof sidecar === 'string') throw new AgentRequestError(500, sidecar);
+    const registrations = serviceRegistrations(this.#options.nodeName, definition, sidecar, token);
+    const services = registrations.map(({ service }) => service);
+    this.#guard.admit({ services, checks: registrations.flatMap(({ checks }) => checks) }, origin, authorizer);
+    await this.#saved(origin, Promise.all(registrations.map((registration) => this.#apply(registration, options))));
+  }
+
+  /**
+   * Waits until a change is on the disk and, whatever comes of that, told to the servers.
+   * @throws AgentRequestError when it is not on the disk. Not for the registrator: it finds out anew what runs.
+   */
+  async #saved(origin: Origin, work: Promise<unknown> | undefined): Promise<void> {
+    const failure = await Promise.resolve(work).then(
+      () => undefined,
+      (error: unknown) => error,
+    );
+    await this.#told(origin);
+    if (failure === undefined || (failure instanceof PersistenceError && origin === 'registrator')) return;
+    throw failure instanceof PersistenceError
+      ? new AgentRequestError(500, failure.message, { cause: failure })
+      : failure;
+  }
+
+  /** The registrator does not wait for servers: its next container would wait with it. */
+  async #told(origin: Origin): Promise<void> {
+    if (origin === 'registrator') this.#antiEntropy.trigger();
+    else await this.#antiEntropy.settled();
+  }
+
+  async #apply(
+    { service, checks, token }: ServiceRegistration,
+    { replaceExistingChecks, origin, keepsCheck }: Omit<RegisterOptions, 'token'>,
+  ): Promise<void> {
+    const state = this.#state;
+    // The checks of a container would fail the service that replaces it as soon as the container ends.
+    const replacesContainer = isOfContainer(state.services.get(service.ID)?.service) && !isOfContainer(service);
+    const isDropped = (id: string): boolean =>
+      (replacesContainer && isContainerCheckId(id, service.ID)) ||
+      (replaceExistingChecks && !id.startsWith(serviceMaintenanceCheckPrefix) && keepsCheck?.(id) !== true);
+    const dropped = [...state.checkIdsOf(service.ID)].filter(
+      (id) => isDropped(id) && !checks.some(({ check }) => check.CheckID === id),
+    );
+    // The registrator says such things of the container and its labels; a sidecar has its service's name.
+    if (origin !== 'registrator' && service.LocallyRegisteredAsSidecar !== true) {
+      for (const { message, fields } of registrationAdvice(service, state.services.get(service.ID)?.service)) {
+        this.#logger.warn(message, fields);
+      }
+    }
+    state.setService({ service, token, origin });
+    for (const id of dropped) this.#forgetCheck(id);
+    const news = checks.filter(({ check }) => !state.checks.has(check.CheckID));
+    for (const registration of checks) this.#setCheck(registration, token, origin);
+    await Promise.all([
+      origin === 'file' ? undefined : this.#persistence?.saveService({ service, token }),
+      ...checks.map((registration) => this.#saveCheck(registration, news.includes(registration), token, origin)),
+      ...dropped.map((id) => this.#persistence?.removeCheck(id)),
+    ]);
+  }
+
+  async #saveCheck(
+    { check, definition }: CheckRegistration,
+    isNew: boolean,
+    token: string,
+    origin: Origin,
+  ): Promise<void> {
+    const persistence = this.#persistence;
+    if (persistence === undefined || origin === 'file') return;
+    const id = check.CheckID;
+    const fromRegistrator = origin === 'registrator' ? ({ fromRegistrator: true } as const) : {};
+    await Promise.all([
+      persistence.saveCheck({ check, definition, token, ...fromRegistrator }),
+      // Without a state it comes back critical.
+      isNew && definition.status !== undefined && definition.status !== 'critical' ? this.#saveState(id) : undefined,
+    ]);
+  }
+
+  async #saveState(id: string): Promise<void> {
+    const check = this.#state.checks.get(id)?.check;
+    const status = checkStatuses.find((known) => known === check?.Status);
+    if (check === undefined || status === undefined) return;
+    const expiresAtMs = this.#checks.ttlExpiresAt(id);
+    await this.#persistence?.saveCheckState(id, { status, output: check.Output, expiresAtMs });
+  }
+
+  /**
+   * Registers the definitions of the files and what was registered before a restart; a file's definition wins.
+   * Persisted services come first, because a check of a file can belong to one.
+   * @throws AgentRequestError naming the definition.
+   */
+  async restore(services: readonly ServiceDefinition[] = [], checks: readonly CheckDefinition[] = []): Promise<void> {
+    const persistence = this.#persistence;
+    if (!persistence) return await this.replaceFileDefinitions(services, checks);
+    const fileIds = await inTurns(this.#clock, collectFileServiceIds(services));
+    const superseded: string[] = [];
+    for (const persisted of await persistence.services()) {
+      const { service } = persisted;
+      if (fileIds.has(service.ID)) {
+        superseded.push(service.ID);
+        continue;
+      }
+      const token = await this.#restoreToken(persisted, () => persistence.saveService({ service, token: '' }));
+      this.#state.setService({ service, token, origin: isOfContainer(service) ? 'registrator' : 'api' });
+    }
+    this.#foreignServiceIds = new Set(await persistence.foreignServiceIds());
+    await this.replaceFileDefinitions(services, checks);
+    for (const id of superseded) {
+      this.#logger.debug('service exists, not restoring from file', { service: id });
+      await tolerateDiskError(persistence.removeService(id));
+    }
+    await this.#restoreChecks(persistence);
+  }
+
+  /** @param saveWithoutToken rewrites the file of a registration that had stored the default token. */
+  async #restoreToken(
+    { token: stored, tokenMayBeDefault }: Pick<PersistedService, 'token' | 'tokenMayBeDefault'>,
+    saveWithoutToken: () => Promise<void>,
+  ): Promise<string> {
+    const token = tokenMayBeDefault === true ? (this.#capturedTokens?.restore(stored) ?? stored) : stored;
+    if (token !== stored) await tolerateDiskError(saveWithoutToken());
+    return token;
+  }
+
+  async #restoreChecks(persistence: Persistence): Promise<void> {
+    for (const persisted of await persistence.checks()) {
+      const { check, definition, fromRegistrator } = persisted;
+      const origin = fromRegistrator === true ? 'registrator' : 'api';
+      const serviceGone = check.ServiceID !== '' && !this.#state.services.has(check.ServiceID);
+      const isReplaced = origin === 'registrator' && !isOfContainer(this.#state.services.get(check.ServiceID)?.service);
+      const forbidden = definition !== undefined && this.#guard.scriptRefusal(definition, origin) !== undefined;
+      if (this.#state.checks.has(check.CheckID)) {
+        await tolerateDiskError(persistence.removeCheckRegistration(check.CheckID));
+        continue;
+      }
+      if (serviceGone || isReplaced || forbidden) {
+        if (forbidden) {
+          this.#logger.warn('check is not allowed any more, purging it', { check: check.CheckID });
+        }
+        await tolerateDiskError(persistence.removeCheck(check.CheckID));
+        continue;
+      }
+      const token = await this.#restoreToken(persisted, () => persistence.saveCheck({ ...persisted, token: '' }));
+      if (definition !== undefined) {
+        this.#setCheck({ check: { ...check, Node: this.#options.nodeName, Output: '' }, definition }, token, origin);
+        continue;
+      }
+      const maintenance = { ...check, Node: this.#options.nodeName, Status: 'critical' };
+      this.#state.setCheck({ check: maintenance, definition, token, origin });
+    }
+    // Left are those of checks that nobody defines any more.
+    for (const id of this.#remembered?.keys() ?? []) await persistence.removeCheckState(id);
+    this.#remembered = new Map();
+  }
+
+  /** Removes a service with its checks and its sidecar. @returns false when it is unknown. */
+  async deregisterService(id: string, origin: Origin = 'api', authorizer: Authorizer | null = null): Promise<boolean> {
+    const known = this.#state.services.has(id);
+    const removedServiceIds = this.#state.isSidecar(sidecarIdOf(id)) ? [id, sidecarIdOf(id)] : [id];
+    this.#guard.admit({ removedServiceIds }, origin, authorizer);
+    await this.#saved(origin, Promise.all(removedServiceIds.map((each) => this.#dropService(each))));
+    return known;
+  }
+
+  /** Forgets a service at once; resolves when it is gone from the disk too. */
+  async #dropService(id: string): Promise<void> {
+    if (!this.#state.services.has(id)) return;
+    const checkIds = [...this.#state.checkIdsOf(id)];
+    for (const checkId of checkIds) this.#endCheck(checkId);
+    this.#state.removeService(id);
+    const persistence = this.#persistence;
+    if (!persistence) return;
+    await Promise.all([persistence.removeService(id), ...checkIds.map((checkId) => persistence.removeCheck(checkId))]);
+  }
+
+  /** @throws AgentRequestError; nothing is changed then. */
+  async registerCheck(definition: CheckDefinition, options: RequestOptions): Promise<void> {
+    const problem = checkDefinitionProblem(definition);
+    if (problem !== null) throw new AgentRequestError(400, problem);
+    const { origin, token, authorizer = null } = options;
+    const serviceId = definition.serviceId ?? '';
+    const service = this.#state.services.get(serviceId)?.service;
+    const given = checkRegistration(this.#options.nodeName, service, definition);
+    this.#guard.admit({ checks: [given] }, origin, authorizer);
+    if (serviceId !== '' && !service) throw new AgentRequestError(500, `ServiceID "${serviceId}" does not exist`);
+    // Sic: the peer knows no type of a check that a file defines by itself.
+    const check = options.origin === 'file' ? { ...given.check, Type: '' } : given.check;
+    const registration = { ...given, check };
+    const isNew = !this.#state.checks.has(check.CheckID);
+    this.#setCheck(registration, token, origin);
+    await this.#saved(origin, this.#saveCheck(registration, isNew, token, origin));
+  }
+
+  /** @returns false when it is unknown. */
+  async deregisterCheck(id: string, authorizer: Authorizer | null = null): Promise<boolean> {
+    this.#guard.admit({ changedCheckIds: [id] }, 'api', authorizer);
+    const known = this.#forgetCheck(id);
+    await this.#saved('api', known ? this.#persistence?.removeCheck(id) : undefined);
+    return known;
+  }
+
+  /** @throws AgentRequestError when the check is unknown or of another type. */
+  async updateTtlCheck(
+    id: string,
+    status: CheckStatus,
+    output: string,
+    origin: Origin = 'api',
+    authorizer: Authorizer | null = null,
+  ): Promise<void> {
+    this.#guard.admit({ changedCheckIds: [id] }, origin, authorizer);
+    try {
+      this.#checks.updateTtl(id, status, output);
+    } catch (error) {
+      if (error instanceof CheckTypeError) throw new AgentRequestError(500, error.message);
+      throw error;
+    }
+    await this.#saveState(id);
+    await this.#told(origin);
+  }
+
+  /** @throws AgentRequestError (404) for an unknown service. */
+  async setServiceMaintenance(
+    serviceId: string,
+    enable: boolean,
+    reason: string,
+    token: string,
+    authorizer: Authorizer | null = null,
+  ): Promise<void> {
+    const service = this.#state.services.get(serviceId)?.service;
+    if (!service) throw new AgentRequestError(404, `No service registered with ID "${serviceId}"`);
+    await this.#setMaintenance(`${serviceMaintenanceCheckPrefix}${serviceId}`, enable, {
+      service,
+      name: 'Service Maintenance Mode',
+      notes: reason || defaultServiceMaintenanceReason,
+      token,
+      authorizer,
+    });
+    this.#logger.info(`Service ${enable ? 'entered' : 'left'} maintenance mode`, { service: serviceId });
+  }
+
+  async setNodeMaintenance(
+    enable: boolean,
+    reason: string,
+    token: string,
+    authorizer: Authorizer | null = null,
+  ): Promise<void> {
+    await this.#setMaintenance(nodeMaintenanceCheckId, enable, {
+      service: undefined,
+      name: 'Node Maintenance Mode',
+      notes: reason || defaultNodeMaintenanceReason,
+      token,
+      authorizer,
+    });
+    this.#logger.info(`Node ${enable ? 'entered' : 'left'} maintenance mode`);
+  }
+
+  async #setMaintenance(
+    id: string,
+    enable: boolean,
+    about: {
+      readonly service: NodeService | undefined;
+      readonly name: string;
+      readonly notes: string;
+      readonly token: string;
+      readonly authorizer: Authorizer | null;
+    },
+  ): Promise<void> {
+    const oversized = definedFieldProblem({ notes: about.notes });
+    if (oversized !== null) throw new AgentRequestError(400, oversized);
+    const check: HealthCheck = {
+      Node: this.#options.nodeName,
+      CheckID: id,
+      Name: about.name,
+      Status: 'critical',
+      Notes: about.notes,
+      Output: '',
+      ServiceID: about.service?.ID ?? '',
+      ServiceName: about.service?.Service ?? '',
+      ServiceTags: about.service?.Tags ?? null,
+      Type: 'maintenance',
+      Definition: emptyCheckDefinition,
+      CreateIndex: 0,
+      ModifyIndex: 0,
+    };
+    this.#guard.admit({ checks: [{ check, definition: {} }] }, 'api', about.authorizer);
+    // Already so: nothing changes, not even the reason.
+    if (this.#state.checks.has(id) === enable) return;
+    if (!enable) {
+      await this.deregisterCheck(id);
+      return;
+    }
+    this.#state.setCheck({ check, definition: undefined, token: about.token, origin: 'api' });
+    await this.#saved('api', this.#persistence?.saveCheck({ check, definition: undefined, token: about.token }));
+  }
+
+  /**
+   * Exchanges what came from files for the given definitions. Everything is validated before anything is touched, so a
+   * bad file leaves the agent as it was (Consul's reload can lose all services half-way).
+   * @param nextStart the rules of the new configuration, under which the definitions must be valid too.
+   * @throws AgentRequestError naming the definition.
+   */
+  replaceFileDefinitions(
+    services: readonly ServiceDefinition[],
+    checks: readonly CheckDefinition[],
+    nextStart?: FileRules,
+  ): Promise<void> {
+    const exchange = async (): Promise<void> => {
+      await this.#readStates();
+      if (nextStart !== undefined) await this.#plan(services, checks, { ...nextStart, keepsPorts: false });
+      const { scripts, sidecarPorts } = this.#options;
+      const plan = await this.#plan(services, checks, { scripts: scripts.fromFiles, sidecarPorts, keepsPorts: true });
+      await this.#exchangeFileDefinitions(services, checks, plan);
+    };
+    this.#exchange = this.#exchange.then(exchange, exchange);
+    return this.#exchange;
+  }
+
+  async #plan(
+    services: readonly ServiceDefinition[],
+    checks: readonly CheckDefinition[],
+    rules: FileRules & { readonly keepsPorts: boolean },
+  ): Promise<FilePlan> {
+    const isExpected = (id: string): boolean => this.#foreignServiceIds.has(id);
+    const context = { ...rules, registered: this.#state.services, isExpected };
+    const plan = await inTurns(this.#clock, planFileDefinitions(services, checks, context));
+    if ('text' in plan) throw new AgentRequestError(500, plan.text);
+    return plan;
+  }
+
+  /** Applies a validated plan. No step may fail, because the steps before it would stay. */
+  async #exchangeFileDefinitions(
+    services: readonly ServiceDefinition[],
+    checks: readonly CheckDefinition[],
+    { serviceIds: keptServices, sidecars }: FilePlan,
+  ): Promise<void> {
+    this.#antiEntropy.pause();
+    try {
+      const keptChecks = new WideSet<string | undefined>();
+      await visitInTurns(this.#clock, checks, ({ id, name }) => keptChecks.add(id || name));
+      // Nothing here waits for others, so thousands of definitions would be one long turn.
+      const paced = pacer(this.#clock);
+      for (const [id, { origin }] of this.#state.services) {
+        if (origin === 'file' && !keptServices.has(id)) await tolerateDiskError(this.deregisterService(id));
+        await paced();
+      }
+      for (const [id, { origin, check }] of this.#state.checks) {
+        // Checks that a service brought with it are exchanged with it below.
+        const isKept = keptServices.has(check.ServiceID) || keptChecks.has(id);
+        if (origin === 'file' && !isKept) await tolerateDiskError(this.deregisterCheck(id));
+        await paced();
+      }
+      const options = {
+        replaceExistingChecks: true,
+        origin: 'file',
+        // One that the API added, or that a file defines by itself, is no flap at each reload.
+        keepsCheck: (id: string) => keptChecks.has(id) || this.#state.checks.get(id)?.origin !== 'file',
+      } as const;
+      for (const [index, service] of services.entries()) {
+        const all = serviceRegistrations(this.#options.nodeName, service, sidecars[index], service.token ?? '');
+        await tolerateDiskError(Promise.all(all.map((registration) => this.#apply(registration, options))));
+        await paced();
+      }
+      const foreignIds = new Set<string>();
+      for (const check of checks) {
+        const { serviceId = '' } = check;
+        if (serviceId !== '' && !keptServices.has(serviceId)) foreignIds.add(serviceId);
+        if (serviceId === '' || this.#state.services.has(serviceId)) {
+          await this.registerCheck(check, { token: check.token ?? '', origin: 'file' });
+        } else {
+          this.#logger.warn('Skipped a check whose service was deregistered; register the service, then reload', {
+            check: check.id || check.name,
+            service: serviceId,
+          });
+        }
+        await paced();
+      }
+      if (!isDeepStrictEqual(foreignIds, this.#foreignServiceIds)) {
+        this.#foreignServiceIds = foreignIds;
+        await tolerateDiskError(this.#persistence?.saveForeignServiceIds([...foreignIds]));
+      }
+    } finally {
+      this.#antiEntropy.resume();
+      // What is as it was is not sent again, and the servers may have lost it.
+      void this.#antiEntropy.sendAndCompare();
+    }
+  }
+
+  /**
+   * Who registers says what to look at, not how it is: a check that exists, or did before a restart, keeps what it said
+   * last. Else a dead instance would count as healthy until its next run. Only the registrator knows better: the status
+   * it gives is what the engine says now.
+   */
+  #setCheck({ check, definition }: CheckRegistration, token: string, origin: Origin): void {
+    const id = check.CheckID;
+    const previous = this.#state.checks.get(id)?.check;
+    const restored = previous === undefined ? this.#recall(id, definition) : undefined;
+    const ordered = origin === 'registrator' && previous !== undefined ? definition.status : undefined;
+    const Status = ordered || (previous?.Status ?? restored?.status ?? check.Status);
+    const Output = previous?.Output ?? restored?.output ?? check.Output;
+    this.#state.setCheck({ check: { ...check, Status, Output }, definition, token, origin });
+    // Of a container that was started just now: it is to be found as soon as it answers.
+    const isAwaited = isOfContainer(this.#state.services.get(check.ServiceID)?.service);
+    this.#checks.add(id, definition, {
+      status: Status,
+      output: Output,
+      isAwaited,
+      ...(restored === undefined ? {} : { restored: true }),
+      ...(restored?.expiresAtMs === undefined ? {} : { ttlExpiresAtMs: restored.expiresAtMs }),
+    });
+  }
+
+  async #readStates(): Promise<void> {
+    this.#remembered ??= (await this.#persistence?.checkStates()) ?? new Map<string, PersistedCheckState>();
+  }
+
+  /** What a check said before the restart; told once. */
+  #recall(id: string, definition: CheckDefinition): PersistedCheckState | undefined {
+    const state = this.#remembered?.get(id);
+    this.#remembered?.delete(id);
+    const wasTtl = state?.expiresAtMs !== undefined;
+    if (state === undefined || wasTtl !== (checkTypeOf(definition) === 'ttl')) return undefined;
+    this.#haveSpoken.add(id);
+    return state;
+  }
+
+  /** Takes what a check says, from the checks. Works while every disk and server is gone. */
+  checkSays(id: string, status: CheckStatus, output: string): void {
+    const before = this.#state.checks.get(id)?.check.Status;
+    this.#state.updateCheck(id, status, output);
+    // Of a TTL check the one who updates it waits until it is on the disk.
+    if (before === undefined || this.#checks.ttlExpiresAt(id) !== undefined) return;
+    const isFirst = !this.#haveSpoken.has(id);
+    this.#haveSpoken.add(id);
+    if (isFirst || before !== status) void this.#saveState(id);
+  }
+
+  #forgetCheck(id: string): boolean {
+    this.#endCheck(id);
+    return this.#state.removeCheck(id);
+  }
+
+  #endCheck(id: string): void {
+    this.#checks.remove(id);
+    this.#haveSpoken.delete(id);
+  }
+
+  async #reap(): Promise<void> {
+    try {
+      const finding = this.#state.findingToReap(this.#clock.monotonicMs(), reapAfterMinimumMs);
+      for (const id of await inTurns(this.#clock, finding)) {
+        await this.deregisterService(id);
+        this.#logger.info('Check for service has been critical for too long; deregistered service', { service: id });
+      }
+    } catch (error) {
+      this.#logger.error('removing critical services failed; tried again with the next scan', { error });
+    }
+    if (!this.#stopped) this.start();
+  }
+}
+
+/** The persistence layer has logged the failure, and the next start handles what remains on the disk. */
+async function tolerateDiskError(work: Promise<unknown> | undefined): Promise<void> {
+  try {
+    await work;
+  } catch (error) {
+    if (!(error instanceof PersistenceError || (error as Error).cause instanceof PersistenceError)) throw error;
+  }
+}
+
+/** Whoever registered it: a registrator in this agent, or one beside it. */
+function isOfContainer(service: NodeService | undefined): boolean {
+  return ownershipOf({ meta: service?.Meta ?? {} }) !== undefined;
+}

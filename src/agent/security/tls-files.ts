@@ -1,0 +1,104 @@
+/** The agent's certificates: read at the start and again at each reload. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { createSecureContext } from 'node:tls';
+import { decodeText, TextError } from '../../codec/index.ts';
+import { type Config, ConfigError } from '../../config/index.ts';
+
+export interface TlsFiles {
+  /** PEM texts; empty = none. */
+  readonly ca: readonly string[];
+  /** "" = none. */
+  readonly cert: string;
+  readonly key: string;
+}
+
+/**
+ * Reads what the settings name.
+ * @throws ConfigError for files that cannot be read, half a pair, and demands that the files cannot meet.
+ */
+export function readTlsFiles({ tls }: Config): TlsFiles {
+  const { caFile, caPath, certFile, keyFile } = tls;
+  if ((certFile === '') !== (keyFile === '')) {
+    throw new ConfigError('cert_file and key_file belong together: set both or neither');
+  }
+  const files = {
+    ca: [
+      ...(caFile === '' ? [] : [read('ca_file', caFile)]),
+      ...(caPath === '' ? [] : filesIn(caPath).map((path) => read('ca_path', path))),
+    ],
+    cert: certFile === '' ? '' : read('cert_file', certFile),
+    key: keyFile === '' ? '' : read('key_file', keyFile),
+  };
+  if (!certificate.test(files.cert) && key.test(files.cert) && certificate.test(files.key)) {
+    throw new ConfigError(
+      `cert_file and key_file are exchanged: ${certFile} holds a private key, and ${keyFile} a certificate`,
+    );
+  }
+  for (const [setting, path, text] of [
+    ['ca_file', caFile, caFile === '' ? '' : files.ca[0]],
+    ['cert_file', certFile, files.cert],
+    ['key_file', keyFile, files.key],
+  ] as const) {
+    const problem = path === '' ? undefined : problemOf(setting, path, text ?? '');
+    if (problem !== undefined) throw new ConfigError(`${setting}: ${path} ${problem}`);
+  }
+  const verifies = tls.verifyIncoming || tls.verifyIncomingHttps || tls.verifyIncomingRpc;
+  if (verifies && files.ca.length === 0) {
+    throw new ConfigError('VerifyIncoming set, and no CA certificate provided! Set ca_file or ca_path');
+  }
+  if (verifies && files.cert === '') {
+    throw new ConfigError('VerifyIncoming set, and no Cert/Key pair provided! Set cert_file and key_file');
+  }
+  if (tls.verifyOutgoing && files.ca.length === 0) {
+    throw new ConfigError('VerifyOutgoing set, and no CA certificate provided! Set ca_file or ca_path');
+  }
+  if (files.ca.length === 0 && files.cert === '') return files;
+  try {
+    createSecureContext({ ca: files.ca, ...(files.cert === '' ? {} : { cert: files.cert, key: files.key }) });
+  } catch (error) {
+    const settings = [caFile && 'ca_file', caPath && 'ca_path', certFile && 'cert_file', keyFile && 'key_file'];
+    throw new ConfigError(`${settings.filter(Boolean).join(', ')} cannot be used: ${(error as Error).message}`);
+  }
+  return files;
+}
+
+function filesIn(directory: string): readonly string[] {
+  try {
+    return readdirSync(directory)
+      .sort()
+      .map((name) => join(directory, name));
+  } catch (error) {
+    throw new ConfigError(`ca_path: ${(error as Error).message}`);
+  }
+}
+
+const certificate = /-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----/;
+const key = /-----BEGIN (?:[A-Z0-9]+ )*PRIVATE KEY-----/;
+
+/** What else than the wanted PEM people have in such files, and the command that makes it. */
+function problemOf(setting: 'ca_file' | 'cert_file' | 'key_file', path: string, text: string): string | undefined {
+  if (setting !== 'key_file') {
+    if (certificate.test(text)) return undefined;
+    return `holds ${key.test(text) ? 'a private key and ' : ''}no certificate in PEM form (-----BEGIN CERTIFICATE-----)`;
+  }
+  if (/-----BEGIN ENCRYPTED PRIVATE KEY-----|Proc-Type: 4,ENCRYPTED/.test(text)) {
+    return `is protected by a passphrase, which an agent cannot type. Store it without: openssl pkey -in ${path} -out KEY.pem`;
+  }
+  if (key.test(text)) return undefined;
+  return 'holds no private key in PEM form (-----BEGIN PRIVATE KEY-----)';
+}
+
+function read(setting: string, path: string): string {
+  try {
+    const bytes = readFileSync(path);
+    // A sequence of ASN.1: binary, as Windows exports certificates.
+    if (bytes[0] !== 0x30 || bytes[1]! < 0x80) return decodeText(bytes);
+  } catch (error) {
+    throw new ConfigError(`${setting}: ${error instanceof TextError ? `${path}: ` : ''}${(error as Error).message}`);
+  }
+  const command = /\.(?:pfx|p12)$/i.test(path)
+    ? `pkcs12 -nodes -in ${path} -out FILE.pem`
+    : `${setting === 'key_file' ? 'pkey' : 'x509'} -inform der -in ${path} -out FILE.pem`;
+  throw new ConfigError(`${setting}: ${path} is binary (DER), and PEM is wanted. Convert it: openssl ${command}`);
+}

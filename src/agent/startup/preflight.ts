@@ -1,0 +1,63 @@
+/** What a start would refuse although the configuration can be read, for who wants to know before. */
+import { createHash } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+import { decodeGoBase64 } from '../../codec/index.ts';
+import { type Config, ConfigError, logLevelProblem } from '../../config/index.ts';
+import { Keyring, KeyringError } from '../../gossip/index.ts';
+import { atOnce } from '../../interfaces/index.ts';
+import { validateRegistratorOptions } from '../../registrator/index.ts';
+import { authoritySettings, bootstrapEntries } from '../cluster/server-role.ts';
+import { registratorOptionsOf } from '../component-options.ts';
+import { fileRulesOf, planFileDefinitions } from '../local/file-definitions.ts';
+import { remoteAclSettings } from '../security/acl.ts';
+import { readTlsFiles } from '../security/tls-files.ts';
+
+/** @throws ConfigError */
+export function requireStartable(config: Config): void {
+  requireStartableSettings(config);
+  const { dataDir } = config;
+  const plan = atOnce(
+    planFileDefinitions(config.services, config.checks, {
+      ...fileRulesOf(config),
+      registered: new Map(),
+      keepsPorts: false,
+      isExpected: (id) =>
+        dataDir !== null && existsSync(join(dataDir, 'services', createHash('md5').update(id).digest('hex'))),
+    }),
+  );
+  if ('text' in plan) throw new ConfigError(plan.text, plan.key);
+}
+
+/** Validates everything except services and checks. @throws ConfigError */
+export function requireStartableSettings(config: Config): void {
+  const level = logLevelProblem(config.log.level);
+  if (level !== null) throw new ConfigError(level, 'log_level');
+  readTlsFiles(config);
+  if (config.server.enabled) {
+    bootstrapEntries(config);
+    authoritySettings(config);
+  } else remoteAclSettings(config);
+  requireKey(config.gossip.encrypt);
+  if (config.registrator.enabled !== false) {
+    const options = registratorOptionsOf(config, {
+      hostname: hostname(),
+      hostAddress: () => ({ source: '' }),
+      ownContainerIds: [],
+    });
+    const [problem] = validateRegistratorOptions(options);
+    if (problem !== undefined) throw new ConfigError(`registrator: ${problem}`, 'registrator');
+  }
+}
+
+function requireKey(encrypt: string): void {
+  if (encrypt === '') return;
+  try {
+    // A keyring knows how long keys are.
+    void new Keyring([decodeGoBase64(encrypt)]);
+  } catch (error) {
+    if (!(error instanceof KeyringError)) throw error;
+    throw new ConfigError(`encrypt has invalid key: ${error.message}. Make one with "portolan keygen"`, 'encrypt');
+  }
+}

@@ -1,0 +1,35 @@
+/** Says once, when the first member from another host comes, what it cannot reach here and which setting mends that. */
+import { poolReachWarning } from '../../environment/index.ts';
+import type { MemberEvent } from '../../gossip/index.ts';
+import type { Logger } from '../../interfaces/index.ts';
+import type { Addresses } from './addresses.ts';
+
+export class PoolReach {
+  readonly #addresses: Addresses;
+  readonly #registersPorts: boolean;
+  readonly #logger: Logger;
+  #isSaid = false;
+
+  /** @param registersPorts whether published ports are registered with the host's address */
+  constructor(addresses: Addresses, registersPorts: boolean, logger: Logger) {
+    this.#addresses = addresses;
+    this.#registersPorts = registersPorts;
+    this.#logger = logger;
+  }
+
+  /** Called inside gossip's step: cheap, and never throws. */
+  membersChanged({ type, members }: MemberEvent): void {
+    if (type === 'member-join') this.look(members.map(({ Addr }) => Addr));
+  }
+
+  /** @param members addresses of members, those already looked at too when an address of ours has changed */
+  look(members: readonly string[]): void {
+    if (this.#isSaid) return;
+    const { facts, advertise, hostAddress } = this.#addresses;
+    const service = this.#registersPorts ? hostAddress.current : undefined;
+    const warning = poolReachWarning(members, facts, advertise, service);
+    if (warning === undefined) return;
+    this.#isSaid = true;
+    this.#logger.warn(warning.text, { fix: warning.fix });
+  }
+}

@@ -1,0 +1,322 @@
+/**
+ * All checks of this agent: each definition becomes a TTL timer, an alias, or a runner on its schedule. Statuses go out
+ * through one callback; who stores and spreads them is not known here.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { Clock, DockerEngine, Logger, Metrics, ProcessRunner, Random } from '../interfaces/index.ts';
+import { redactUrlPasswords } from '../lib/index.ts';
+import { checkTypeOf, type CheckDefinition, type CheckStatus } from '../model/index.ts';
+import { AliasCheck, type AliasSource } from './alias.ts';
+import { Limiter } from './concurrency-limiter.ts';
+import { IntervalCheck } from './interval-check.ts';
+import { outputBytesDefault, outputLimit } from './output-limit.ts';
+import type { CheckRunner } from './runner.ts';
+import { dockerRunner, dockerTimeoutMsDefault } from './runners/docker.ts';
+import { grpcRunner } from './runners/grpc.ts';
+import { h2pingRunner } from './runners/h2ping.ts';
+import { httpRunner, userAgentDefault } from './runners/http.ts';
+import { networkTimeoutMsDefault } from './runners/network-probe.ts';
+import { osServiceRunner } from './runners/os-service.ts';
+import { scriptRunner, scriptTimeoutMsDefault } from './runners/script.ts';
+import { tcpRunner } from './runners/tcp.ts';
+import type { CheckTls } from './runners/tls-options.ts';
+import { udpRunner } from './runners/udp.ts';
+import { effectiveIntervalMs, intervalMsMin, Schedule } from './schedule.ts';
+import { StatusLog } from './status-log.ts';
+import { Thresholds } from './thresholds.ts';
+import { TtlCheck } from './ttl.ts';
+
+/**
+ * Runs at a time, for each type. An exec is three requests and a process in a container, about 50 ms of an engine's
+ * time; 64 keep an engine busy, and 200 containers that start together wait for their turn.
+ */
+export const runsMaxPerType = 64;
+
+/**
+ * A stop waits so long for commands to be ended, ms. Then they are left: an engine that hangs must not keep the agent
+ * from going, whose own supervisor gives it a few seconds.
+ */
+const stopWaitMs = 1_500;
+
+export interface ChecksOptions {
+  /** `check_output_max_size`, bytes. Default 4096. */
+  readonly outputMaxSize?: number;
+  /** `discard_check_output`: statuses only. */
+  readonly discardOutput?: boolean;
+  /** Default `Consul Health Check`. */
+  readonly userAgent?: string;
+  /** For HTTP and gRPC checks. */
+  readonly tls?: CheckTls;
+  /** Default {@link runsMaxPerType}. */
+  readonly runsMax?: number;
+}
+
+export interface ChecksDeps {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  readonly processRunner: ProcessRunner;
+  /** Asked at each run: the engine may be configured later, or not at all. */
+  readonly docker: () => DockerEngine | undefined;
+  readonly aliasSource: AliasSource;
+  readonly options?: ChecksOptions;
+  /** Called for every result that counts, also when it equals the one before. */
+  readonly onStatus: (checkId: string, status: CheckStatus, output: string) => void;
+}
+
+/** What a check starts with. */
+export interface InitialState {
+  readonly status: string;
+  readonly output: string;
+  /** For a TTL check that was persisted: when it was to expire, wall ms ({@link Checks.ttlExpiresAt}). */
+  readonly ttlExpiresAtMs?: number;
+  /** The status is what its runs before a restart came to: it goes on from there, and soon looks whether that holds. */
+  readonly restored?: boolean;
+  /** Somebody waits for what it says: it runs at once, and not at a random moment of its interval. */
+  readonly isAwaited?: boolean;
+}
+
+export interface Checks {
+  /**
+   * Starts a check. The same id with an equal definition changes nothing (no timer starts anew); with another
+   * definition it replaces the old one. A definition without a type (maintenance) never runs.
+   */
+  add(checkId: string, definition: CheckDefinition, initial: InitialState): void;
+  /** Ends a check and a run under way; an unknown id is fine. */
+  remove(checkId: string): void;
+  /** @throws CheckTypeError when there is no such check or it is no TTL check. */
+  updateTtl(checkId: string, status: CheckStatus, output: string): void;
+  /** When a TTL check expires unless it is updated, wall ms; undefined for others. */
+  ttlExpiresAt(checkId: string): number | undefined;
+  /** Ends everything; settles when no run is left, or after 1.5 s, and says so. */
+  stop(): Promise<void>;
+}
+
+/** The check is not of the type the call needs; the text is Consul's. */
+export class CheckTypeError extends Error {
+  constructor(message: string) {
+    super(message);
+    this.name = 'CheckTypeError';
+  }
+}
+
+type Running =
+  | { readonly kind: 'ttl'; readonly check: TtlCheck }
+  | { readonly kind: 'alias'; readonly check: AliasCheck }
+  | { readonly kind: 'interval'; readonly check: IntervalCheck }
+  | { readonly kind: 'none' };
+
+export function createChecks(deps: ChecksDeps): Checks {
+  return new CheckSet(deps);
+}
+
+class CheckSet implements Checks {
+  readonly #deps: ChecksDeps;
+  readonly #checks = new Map<string, { readonly definition: CheckDefinition; readonly running: Running }>();
+  readonly #limiters = new Map<string, Limiter>();
+  readonly #tls: CheckTls;
+  /** Runs of removed checks that are not over yet. */
+  readonly #ending = new Set<Promise<void>>();
+
+  constructor(deps: ChecksDeps) {
+    this.#deps = deps;
+    this.#tls = deps.options?.tls ?? {};
+  }
+
+  add(checkId: string, definition: CheckDefinition, initial: InitialState): void {
+    const known = this.#checks.get(checkId);
+    if (known !== undefined && isDeepStrictEqual(meaningOf(known.definition), meaningOf(definition))) return;
+    this.remove(checkId);
+    this.#checks.set(checkId, { definition, running: this.#start(checkId, definition, initial) });
+  }
+
+  remove(checkId: string): void {
+    const running = this.#checks.get(checkId)?.running;
+    this.#checks.delete(checkId);
+    if (running === undefined || running.kind === 'none') return;
+    const ended = running.check.stop();
+    if (ended === undefined) return;
+    this.#ending.add(ended);
+    void ended.finally(() => this.#ending.delete(ended));
+  }
+
+  updateTtl(checkId: string, status: CheckStatus, output: string): void {
+    const running = this.#checks.get(checkId)?.running;
+    if (running?.kind !== 'ttl') {
+      throw new CheckTypeError(`CheckID ${JSON.stringify(checkId)} does not have associated TTL`);
+    }
+    running.check.update(status, output);
+  }
+
+  ttlExpiresAt(checkId: string): number | undefined {
+    const running = this.#checks.get(checkId)?.running;
+    return running?.kind === 'ttl' ? running.check.expiresAtWallMs : undefined;
+  }
+
+  async stop(): Promise<void> {
+    for (const checkId of this.#checks.keys()) this.remove(checkId);
+    const { clock, logger } = this.#deps;
+    await new Promise<void>((resolve) => {
+      const limit = clock.after(stopWaitMs, () => {
+        logger.warn('checks still run at the end; see whether their commands go away, or whether the engine hangs', {
+          checks: this.#ending.size,
+        });
+        resolve();
+      });
+      void Promise.allSettled(this.#ending).then(() => {
+        limit.cancel();
+        resolve();
+      });
+    });
+  }
+
+  #start(checkId: string, definition: CheckDefinition, initial: InitialState): Running {
+    const { clock, random, metrics, options = {} } = this.#deps;
+    const logger = this.#deps.logger;
+    const type = checkTypeOf(definition);
+    const outputBytesMax = outputLimit(options.outputMaxSize ?? outputBytesDefault, definition.outputMaxSize);
+    const log = new StatusLog(logger, checkId, initial.restored === true ? initial.status : undefined);
+    const take = (status: CheckStatus, whole: string, isEarly: boolean): void => {
+      const output = options.discardOutput === true ? '' : redactUrlPasswords(whole);
+      log.tell(status, output, isEarly);
+      this.#deps.onStatus(checkId, status, output);
+    };
+    const onStatus = (status: CheckStatus, output: string): void => take(status, output, false);
+    if (type === 'ttl') {
+      const { ttlExpiresAtMs, output: lastOutput } = initial;
+      const restored = ttlExpiresAtMs === undefined ? {} : { expiresAtWallMs: ttlExpiresAtMs };
+      const ttlMs = definition.ttlMs ?? 0;
+      // What is first said of a container that was just started is seldom more than that it is not ready yet.
+      let isEarly = initial.isAwaited === true;
+      const onReport = (status: CheckStatus, output: string): void => {
+        take(status, output, isEarly);
+        isEarly = false;
+      };
+      const parts = { clock, ttlMs, outputBytesMax, lastOutput, onStatus: onReport };
+      return { kind: 'ttl', check: new TtlCheck({ ...parts, ...restored }) };
+    }
+    if (type === 'alias') {
+      const target = {
+        checkId,
+        ownServiceId: definition.serviceId ?? '',
+        node: definition.aliasNode ?? '',
+        serviceId: definition.aliasService ?? '',
+      };
+      const source = this.#deps.aliasSource;
+      return { kind: 'alias', check: new AliasCheck({ target, source, clock, outputBytesMax, onStatus }) };
+    }
+    const timeoutMs = timeoutMsOf(type, definition);
+    const runner = this.#runner(type, definition, timeoutMs, outputBytesMax);
+    if (runner === undefined) return { kind: 'none' };
+    const asked = definition.intervalMs ?? 0;
+    const intervalMs = effectiveIntervalMs(asked);
+    if (asked < intervalMs) {
+      logger.warn('check has interval below minimum', { check: checkId, minimum_interval: `${intervalMsMin / 1000}s` });
+    }
+    const thresholds = new Thresholds({
+      successBeforePassing: definition.successBeforePassing ?? 0,
+      failuresBeforeCritical: definition.failuresBeforeCritical ?? 0,
+      failuresBeforeWarning: definition.failuresBeforeWarning ?? 0,
+      ...(initial.restored === true ? { settled: initial.status as CheckStatus } : {}),
+    });
+    const isAwaited = initial.restored === true || initial.isAwaited === true;
+    const schedule = new Schedule({ intervalMs, isAwaited, random });
+    const limiter = this.#limiter(type);
+    const parts = { checkId, type, schedule, runner, timeoutMs, thresholds, limiter, clock, logger, metrics };
+    const check = new IntervalCheck({
+      ...parts,
+      onStatus: (status, output) => take(status, output, schedule.isEager),
+    });
+    return { kind: 'interval', check };
+  }
+
+  #limiter(type: string): Limiter {
+    const limiter = this.#limiters.get(type) ?? new Limiter(this.#deps.options?.runsMax ?? runsMaxPerType);
+    this.#limiters.set(type, limiter);
+    return limiter;
+  }
+
+  #runner(
+    type: string,
+    definition: CheckDefinition,
+    timeoutMs: number,
+    outputBytesMax: number,
+  ): CheckRunner | undefined {
+    const { clock, processRunner, docker, options = {} } = this.#deps;
+    const argv = definition.scriptArgs ?? [];
+    const tls = {
+      skipVerify: definition.tlsSkipVerify ?? false,
+      serverName: definition.tlsServerName,
+      userAgent: options.userAgent ?? userAgentDefault,
+      tls: this.#tls,
+      clock,
+    };
+    switch (type) {
+      case 'http':
+        return httpRunner({
+          url: definition.http ?? '',
+          method: definition.method || 'GET',
+          header: definition.header ?? {},
+          body: definition.body ?? '',
+          disableRedirects: definition.disableRedirects ?? false,
+          timeoutMs,
+          outputBytesMax,
+          ...tls,
+        });
+      case 'tcp':
+        return tcpRunner({
+          target: definition.tcp ?? '',
+          timeoutMs,
+          clock,
+          ...(definition.tcpUseTls === true && { secure: tls }),
+        });
+      case 'udp':
+        return udpRunner({ target: definition.udp ?? '', timeoutMs, clock });
+      case 'h2ping':
+        return h2pingRunner({
+          target: definition.h2ping ?? '',
+          timeoutMs,
+          useTls: definition.h2pingUseTls ?? true,
+          ...tls,
+        });
+      case 'os_service':
+        return osServiceRunner({
+          name: definition.osService ?? '',
+          timeoutMs,
+          processRunner,
+        });
+      case 'grpc':
+        return grpcRunner({
+          target: definition.grpc ?? '',
+          timeoutMs,
+          useTls: definition.grpcUseTls ?? false,
+          ...tls,
+        });
+      case 'script':
+        return scriptRunner({ argv, timeoutMs, outputBytesMax, processRunner });
+      case 'docker':
+        return dockerRunner({
+          containerId: definition.dockerContainerId ?? '',
+          argv,
+          timeoutMs,
+          outputBytesMax,
+          engine: docker,
+        });
+      default:
+        return undefined;
+    }
+  }
+}
+
+function timeoutMsOf(type: string, { timeoutMs = 0 }: CheckDefinition): number {
+  if (timeoutMs > 0) return timeoutMs;
+  if (type === 'docker') return dockerTimeoutMsDefault;
+  return type === 'script' || type === 'os_service' ? scriptTimeoutMsDefault : networkTimeoutMsDefault;
+}
+
+/** The parts of a definition that change how a check runs; fields that are undefined do not differ from absent ones. */
+function meaningOf(definition: CheckDefinition): Record<string, unknown> {
+  const { name: _name, notes: _notes, token: _token, status: _status, ...rest } = definition;
+  return Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined));
+}

@@ -1,0 +1,58 @@
+/** Opens the connection of a TCP, HTTP/2 or gRPC check. The check owns the socket, so it can always destroy it. */
+import type { ClientHttp2Session } from 'node:http2';
+import { connect, isIP, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
+import { hostPort } from '../../lib/index.ts';
+import { type CheckTls, secureContextOf } from './tls-options.ts';
+
+export interface TargetAddress {
+  /** An empty host is this machine, as in Go. */
+  readonly host: string;
+  readonly port: number;
+}
+
+export interface TargetTls {
+  readonly tls: CheckTls;
+  readonly skipVerify: boolean;
+  readonly serverName: string | undefined;
+}
+
+export function connectToTarget(address: TargetAddress, secure: TargetTls | undefined, protocol?: string): Socket {
+  const target = { host: address.host || 'localhost', port: address.port, autoSelectFamily: true };
+  if (secure === undefined) return connect(target);
+  return connectTls({
+    ...target,
+    secureContext: secureContextOf(secure.tls, secure.skipVerify),
+    rejectUnauthorized: !secure.skipVerify,
+    servername: secure.serverName ?? (isIP(target.host) === 0 ? target.host : ''),
+    ...(protocol !== undefined && { ALPNProtocols: [protocol] }),
+  });
+}
+
+/**
+ * @param onError is called when the connection fails or closes, possibly more than once.
+ * @returns the session and a function that destroys it together with its socket.
+ */
+export function openHttp2Session(
+  address: TargetAddress,
+  secure: TargetTls | undefined,
+  onError: (error: Error) => void,
+): { readonly session: ClientHttp2Session; readonly close: () => void } {
+  // Most agents have no such check and never load the module.
+  const http2 = process.getBuiltinModule('node:http2');
+  const origin = `${secure === undefined ? 'http' : 'https'}://${hostPort(address.host || 'localhost', address.port)}`;
+  let socket: Socket | undefined;
+  const session = http2.connect(origin, {
+    settings: { enablePush: false },
+    createConnection: () => (socket = connectToTarget(address, secure, 'h2').on('error', onError)),
+  });
+  session.on('error', onError).on('close', () => onError(new Error('EOF')));
+  return {
+    session,
+    close() {
+      session.destroy();
+      // The session only half-closes its socket, which then stays open while a handshake is pending.
+      socket?.destroy();
+    },
+  };
+}

@@ -1,0 +1,39 @@
+/** TCP checks: connect, with TLS when asked to, and close at once. */
+import type { Clock } from '../../interfaces/index.ts';
+import type { CheckResult, CheckRunner } from '../runner.ts';
+import { dialErrorText, splitHostPort } from './dial-error.ts';
+import { look } from './network-probe.ts';
+import { connectToTarget, type TargetTls } from './target-socket.ts';
+
+export function tcpRunner(options: {
+  readonly target: string;
+  readonly timeoutMs: number;
+  readonly clock: Clock;
+  /** Given: the connection must be one of TLS. */
+  readonly secure?: TargetTls;
+}): CheckRunner {
+  const { target, secure } = options;
+  return {
+    run(report, signal) {
+      const address = splitHostPort(target);
+      if (address === undefined) {
+        report({ status: 'critical', output: `dial tcp: address ${target}: missing port in address` });
+        return Promise.resolve();
+      }
+      const onTimeout = (): CheckResult => ({ status: 'critical', output: `dial tcp ${target}: i/o timeout` });
+      return look({ ...options, onTimeout, report, signal }, (end) => {
+        const socket = connectToTarget(address, secure);
+        const kind = secure === undefined ? 'TCP' : 'TCP+TLS';
+        socket.once(secure === undefined ? 'connect' : 'secureConnect', () =>
+          end({ status: 'passing', output: `${kind} connect ${target}: Success` }),
+        );
+        socket.once('error', (error) => end({ status: 'critical', output: dialErrorText(error, target) }));
+        return () => {
+          socket.removeAllListeners();
+          socket.on('error', () => undefined);
+          socket.destroy();
+        };
+      });
+    },
+  };
+}

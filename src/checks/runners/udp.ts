@@ -1,0 +1,69 @@
+/**
+ * UDP checks: an empty datagram is sent. Few servers answer one, so silence passes, as with the peer; what fails is a
+ * machine that says that nobody listens there.
+ */
+import { createSocket } from 'node:dgram';
+import { lookup } from 'node:dns';
+import type { Clock } from '../../interfaces/index.ts';
+import type { CheckResult, CheckRunner } from '../runner.ts';
+import { dialErrorText, splitHostPort } from './dial-error.ts';
+import { look } from './network-probe.ts';
+
+export function udpRunner(options: {
+  readonly target: string;
+  readonly timeoutMs: number;
+  readonly clock: Clock;
+}): CheckRunner {
+  const { target } = options;
+  return {
+    run(report, signal) {
+      const address = splitHostPort(target);
+      if (address === undefined) {
+        report({ status: 'critical', output: `dial udp: address ${target}: missing port in address` });
+        return Promise.resolve();
+      }
+      const passing = { status: 'passing', output: `UDP connect ${target}: Success` } as const;
+      let isSent = false;
+      const onTimeout = (): CheckResult =>
+        isSent ? passing : { status: 'critical', output: `dial udp: lookup ${address.host}: i/o timeout` };
+      return look({ ...options, onTimeout, report, signal }, (end) => {
+        let close = (): void => undefined;
+        let isOver = false;
+        const fail = (error: Error): void => {
+          end({ status: 'critical', output: dialErrorText(error, target).replace(/^dial tcp/, 'dial udp') });
+        };
+        // An empty host is this machine, as in Go.
+        lookup(address.host || 'localhost', (error, ip, family) => {
+          if (isOver) return;
+          if (error !== null) {
+            fail(error);
+            return;
+          }
+          const socket = createSocket(family === 6 ? 'udp6' : 'udp4');
+          close = () => {
+            socket.removeAllListeners();
+            socket.on('error', () => undefined);
+            socket.close();
+          };
+          socket.on('error', fail);
+          socket.once('message', () => end(passing));
+          // Only a connected socket hears that nobody listens.
+          socket.once('connect', () => {
+            isSent = true;
+            socket.send('');
+          });
+          try {
+            socket.connect(address.port, ip);
+          } catch (invalid) {
+            // Node.js rejects port 0 with an exception.
+            fail(invalid as Error);
+          }
+        });
+        return () => {
+          isOver = true;
+          close();
+        };
+      });
+    },
+  };
+}

@@ -1,0 +1,104 @@
+/** What an agent tells of its host, brought together for the terminal. */
+import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
+import type { AgentSelf, RegistratorView, TimelineView } from '../../http/index.ts';
+import type { HealthCheck, NodeService, TimelineEvent } from '../../model/index.ts';
+import { type AskedAt, type HostView, hostView } from '../../views/index.ts';
+
+/** The answers as they come. */
+export interface HostAnswers {
+  readonly self: Pick<AgentSelf, 'Config' | 'DebugConfig' | 'Member'>;
+  readonly services: Readonly<Record<string, NodeService>>;
+  readonly checks: Readonly<Record<string, HealthCheck>>;
+  /** Undefined from agents that register no containers, as Consul's own. */
+  readonly registrator: RegistratorView | undefined;
+  readonly timeline: TimelineView | undefined;
+}
+
+export interface Host {
+  readonly name: string;
+  readonly datacenter: string;
+  readonly view: HostView;
+  /** Containers that do not run, and why: "the container is exited (exit code 1)". */
+  readonly ended: readonly { readonly name: string; readonly reason: string }[];
+  readonly events: readonly TimelineEvent[];
+  readonly isRegistering: boolean;
+  /** Why containers cannot be told, a sentence an engine. */
+  readonly silent: readonly string[];
+  readonly askedAt: AskedAt;
+}
+
+export async function readHost(agent: AgentClient): Promise<Host> {
+  const [self, services, checks, registrator, timeline] = await Promise.all([
+    agent.json<HostAnswers['self']>('GET', '/v1/agent/self'),
+    agent.json<HostAnswers['services']>('GET', '/v1/agent/services'),
+    agent.json<HostAnswers['checks']>('GET', '/v1/agent/checks'),
+    ifThere(agent.json<RegistratorView>('GET', '/v1/agent/registrator')),
+    ifThere(agent.json<TimelineView>('GET', '/v1/agent/timeline')),
+  ]);
+  return hostOf({ self, services, checks, registrator, timeline }, agent.endpoint);
+}
+
+/** Undefined for what the agent does not know. */
+export async function ifThere<T>(answer: Promise<T>): Promise<T | undefined> {
+  try {
+    return await answer;
+  } catch (error) {
+    if (error instanceof UnexpectedResponseError && error.status === 404) return undefined;
+    throw error;
+  }
+}
+
+export function hostOf(answers: HostAnswers, endpoint: string): Host {
+  const { self, services, checks, registrator, timeline } = answers;
+  const engines = registrator?.engines ?? [];
+  const containers = engines.flatMap((engine) => engine.containers);
+  const events = timeline?.events ?? [];
+  return {
+    name: self.Config.NodeName,
+    datacenter: self.Config.Datacenter,
+    view: hostView({
+      containers,
+      services: Object.values(services),
+      checks: Object.values(checks),
+      events,
+      nodeAddress: self.Member.Addr,
+    }),
+    ended: containers
+      .filter(({ startedAt, services }) => startedAt === '' && services.length === 0)
+      .map(({ name, skipped }) => ({ name, reason: skipped[0]?.reason ?? 'it does not run' })),
+    events,
+    isRegistering: engines.length > 0,
+    silent: engines.flatMap(({ status, error }) =>
+      status.engine.state === 'up' && error === undefined
+        ? []
+        : [
+            `Docker does not answer at ${status.engine.name}: ${error ?? status.engine.lastError ?? 'still connecting'}`,
+          ],
+    ),
+    askedAt: askedAt(endpoint, self.DebugConfig),
+  };
+}
+
+/** Where questions go: to the address that was asked; the ports as the agent, also Consul's, tells them. */
+function askedAt(endpoint: string, debug: Readonly<Record<string, unknown>>): AskedAt {
+  const known = (ours: string, consuls: string): unknown => debug[ours] ?? debug[consuls];
+  const dnsPort = Number(known('ports.dns', 'DNSPort') ?? 0);
+  const domain = known('dns.domain', 'DNSDomain');
+  const isSocket = endpoint.startsWith('unix:');
+  const http = isSocket ? `localhost:${Number(known('ports.http', 'HTTPPort') ?? 0)}` : endpoint;
+  const host = isSocket ? 'localhost' : new URL(endpoint).hostname;
+  return {
+    host,
+    dnsPort: Math.max(0, dnsPort),
+    domain: typeof domain === 'string' ? domain.replace(/\.$/, '') : 'consul',
+    http: http.replace('http://', ''),
+  };
+}
+
+/** Why the agent does not tell, with what to do where that is known. */
+export function whyNoAnswer(error: unknown): string {
+  const { message } = error as Error;
+  const refusal = error instanceof UnexpectedResponseError && error.status === 403;
+  const rule = refusal ? '\nA token may see this with the rule: agent_prefix "" { policy = "read" }' : '';
+  return `Error querying agent: ${message}${rule}`;
+}

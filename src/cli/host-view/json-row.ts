@@ -1,0 +1,25 @@
+/** A line of the host as data, for `-format=json`. */
+import type { HostLine } from '../../views/index.ts';
+import { addressOf, nameOf, tagsOf } from './host-row.ts';
+
+export function rowData(line: HostLine): object {
+  const { container, port, state, since, checks, skipped } = line;
+  return {
+    container: container?.name ?? null,
+    image: container?.image ?? null,
+    started: container?.startedAt || null,
+    port,
+    service: nameOf(line) || null,
+    address: skipped === undefined ? addressOf(line) : null,
+    tags: tagsOf(line),
+    state: state === 'none' ? 'not registered' : state,
+    since: since === undefined ? null : new Date(since).toISOString(),
+    reason: skipped?.reason ?? null,
+    checks: checks.map(({ CheckID, Name, Status, Output }) => ({
+      id: CheckID,
+      name: Name,
+      status: Status,
+      output: Output,
+    })),
+  };
+}

@@ -1,4 +1,0 @@
-import { agent } from '../commands/agent.ts';
-import { processOf } from '../process.ts';
-
-export const runProcess = processOf([agent]);

@@ -1,5 +1,0 @@
-import { catalogNodes } from '../commands/catalog-nodes.ts';
-import { catalogServices } from '../commands/catalog-services.ts';
-import { processOf } from '../process.ts';
-
-export const runProcess = processOf([catalogNodes, catalogServices]);

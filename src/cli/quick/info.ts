@@ -1,4 +1,0 @@
-import { info } from '../commands/info.ts';
-import { processOf } from '../process.ts';
-
-export const runProcess = processOf([info]);

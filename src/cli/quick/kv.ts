@@ -1,6 +1,0 @@
-import { kvDelete } from '../commands/kv-delete.ts';
-import { kvGet } from '../commands/kv-get.ts';
-import { kvPut } from '../commands/kv-put.ts';
-import { processOf } from '../process.ts';
-
-export const runProcess = processOf([kvDelete, kvGet, kvPut]);

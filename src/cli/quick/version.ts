@@ -1,4 +1,0 @@
-import { version } from '../commands/version.ts';
-import { processOf } from '../process.ts';
-
-export const runProcess = processOf([version]);

@@ -1,0 +1,54 @@
+/** What `compare` found, for people: each cause with what it changes, and what to set to keep things as they are. */
+import type { Cause, Comparison, Setting } from '../../registrator/index.ts';
+import { shell } from '../../views/index.ts';
+import { printable } from '../host-view/index.ts';
+import { paint } from '../terminal-text.ts';
+
+/** IDs named for one cause; JSON has all of them. */
+const servicesMax = 5;
+
+/** The first line of a report: whether a client could tell the two apart. */
+export function verdictOf({ wanted, same, differences }: Comparison, agent: string, color: boolean): string {
+  const services = wanted === 1 ? '1 service' : `${wanted} services`;
+  return differences.length === 0
+    ? `${paint('No difference', 'green', color)} at ${agent}: Portolan would register the same ${services}.`
+    : `${paint('Not the same', 'yellow', color)} at ${agent}: of ${services} that Portolan would register, ${same} ${same === 1 ? 'is' : 'are'} there like that.`;
+}
+
+export function causeText(cause: Cause, color: boolean): readonly string[] {
+  const { what, registered, portolan, because, set, services } = cause;
+  const value = (text: string): string => (text === '' ? 'none' : printable(text));
+  const ids = services.slice(0, servicesMax).map(({ id }) => printable(id));
+  const more = services.length > servicesMax ? ` and ${services.length - servicesMax} more` : '';
+  const containers = new Set(services.map(({ container }) => container));
+  const [container = ''] = containers.size === 1 ? containers : [];
+  return [
+    `${paint(printable(what), 'yellow', color)}: now ${value(registered)}, with Portolan ${value(portolan)}`,
+    ...(ids.length === 0 ? [] : [`  of ${ids.join(', ')}${more}`]),
+    `  because: ${printable(because)}`,
+    ...set.map((setting, index) => `  ${index === 0 ? 'set:' : 'or: '}     ${settingText(setting, container)}`),
+  ];
+}
+
+export function othersText({ others }: Comparison): readonly string[] {
+  if (others.length === 0) return [];
+  return [
+    'Stays as it is, because no registrator made it:',
+    ...others.map(({ id, name }) => printable(id === name ? `  ${id}` : `  ${id} (${name})`)),
+  ];
+}
+
+/** A setting as it is written, and where. */
+function settingText({ what, name, value, key, effect, container: other }: Setting, container: string): string {
+  const where = other ?? container;
+  const on = where === '' ? '' : ` on ${where}`;
+  const given = value === undefined ? 'VALUE' : shell(value);
+  const then = effect === undefined ? '' : `, which ${effect}`;
+  const written = {
+    label: `label ${name}=${given}${on}`,
+    port: `--publish ${given}:${name}${on}`,
+    network: `--network ${shell(name)}${on}`,
+    flag: `${name}=${given}${key === undefined ? '' : `, in the agent's configuration ${key}`}`,
+  };
+  return printable(`${written[what]}${then}`);
+}

@@ -1,0 +1,413 @@
+/**
+ * HCL version 1, the configuration language: `key = value`, blocks `service "web" { … }`, lists, heredocs, `#`, `//`
+ * and block comments. As in the original, every object, whether block or assigned, becomes a list of objects, repeated
+ * objects and lists are appended, and labels become nested keys: what a block means is the reader's business. Errors
+ * begin `At LINE:COLUMN: `, like the original's.
+ *
+ * No library: `js-hcl-parser` is the original compiled, 2 MB; the others read version 2, which refuses valid files.
+ */
+import { atOnce } from '../../interfaces/index.ts';
+import { type JsonFileOptions, parsingJsonFile } from '../go/json.ts';
+import { describeOddCharacter } from './lookalike-characters.ts';
+import { join, type TextPlaces } from './source-positions.ts';
+
+/** Deepest nesting of objects and lists. */
+const depthMax = 128;
+
+export type HclValue = string | number | boolean | HclValue[] | HclObject;
+export interface HclObject {
+  [key: string]: HclValue;
+}
+
+export class HclError extends Error {
+  /** 1-based. */
+  readonly line: number;
+  readonly column: number;
+
+  constructor(reason: string, line: number, column: number) {
+    super(`At ${line}:${column}: ${reason}`);
+    this.name = 'HclError';
+    this.line = line;
+    this.column = column;
+  }
+}
+
+/**
+ * @param places told where each value stands.
+ * @throws HclError
+ */
+export function parseHcl(text: string, places?: TextPlaces): HclObject {
+  return atOnce(new Parser(text, places).parsing());
+}
+
+/** Whether HCL 1 takes the text for JSON. */
+export const isJsonInHcl = (text: string): boolean => /^\s*\{/.test(text);
+
+/**
+ * A text in HCL, or in JSON as HCL 1 reads it: with commas behind the last element, and repeated keys joined.
+ * @throws HclError, GoJsonError
+ */
+export function parseHclOrJson(text: string, options: Omit<JsonFileOptions, 'trailingCommas'> = {}): unknown {
+  return atOnce(parsingHclOrJson(text, options));
+}
+
+/** The same as work for turns: what makes a file long are the blocks and lists at its top. */
+export function parsingHclOrJson(
+  text: string,
+  options: Omit<JsonFileOptions, 'trailingCommas'> = {},
+): Generator<void, unknown> {
+  if (!isJsonInHcl(text)) return new Parser(text, options.places).parsing();
+  return parsingJsonFile(text, { ...options, trailingCommas: true });
+}
+
+type TokenKind =
+  | 'IDENT'
+  | 'STRING'
+  | 'HEREDOC'
+  | 'NUMBER'
+  | 'FLOAT'
+  | 'BOOL'
+  | 'LBRACE'
+  | 'RBRACE'
+  | 'LBRACK'
+  | 'RBRACK'
+  | 'ASSIGN'
+  | 'COMMA'
+  | 'PERIOD'
+  | 'ADD'
+  | 'SUB'
+  | 'EOF';
+
+interface Token {
+  readonly kind: TokenKind;
+  /** The decoded text of a string, the raw text of anything else. */
+  readonly text: string;
+  readonly at: number;
+  readonly end: number;
+}
+
+const punctuation: Readonly<Record<string, TokenKind>> = {
+  '{': 'LBRACE',
+  '}': 'RBRACE',
+  '[': 'LBRACK',
+  ']': 'RBRACK',
+  '=': 'ASSIGN',
+  ',': 'COMMA',
+  '.': 'PERIOD',
+  '+': 'ADD',
+  '-': 'SUB',
+};
+
+class Scanner {
+  readonly #text: string;
+  #at: number;
+  /** Where the last name or number ended, and how many columns its scanner looked further. */
+  #looked = { from: -1, columns: 0 };
+
+  constructor(text: string) {
+    this.#text = text;
+    this.#at = text.startsWith('\ufeff') ? 1 : 0;
+  }
+
+  next(): Token {
+    this.#skip();
+    const at = this.#at;
+    const text = this.#text;
+    const c = text[at];
+    // The original moves on by a column each time it looks for more of a name or number past the end.
+    if (c === undefined) {
+      const end = this.#looked.from === at ? at + this.#looked.columns : at;
+      return { kind: 'EOF', text: '', at: end, end };
+    }
+    const name = this.#match(/[\p{L}_][\p{L}\p{Nd}_.-]*/uy);
+    if (name !== undefined) {
+      this.#looked = { from: this.#at, columns: 1 };
+      return { kind: name === 'true' || name === 'false' ? 'BOOL' : 'IDENT', text: name, at, end: this.#at };
+    }
+    const number = this.#match(/-?(?:0[xX][\da-fA-F]+|\d+(?:\.\d*)?(?:[eE][+-]?\d+)?)|\.\d+(?:[eE][+-]?\d+)?/y);
+    if (number !== undefined) {
+      const integer = /^-?(?:0[xX]|\d+$)/.test(number);
+      if (integer && /^-?0\d/.test(number) && /[89]/.test(number)) throw this.error('illegal octal number', at);
+      this.#looked = { from: this.#at, columns: integer ? 2 : 1 };
+      return { kind: integer ? 'NUMBER' : 'FLOAT', text: number, at, end: this.#at };
+    }
+    if (c === '"') return { kind: 'STRING', text: this.#string(), at, end: this.#at };
+    if (c === '<') return { kind: 'HEREDOC', text: this.#heredoc(), at, end: this.#at };
+    const kind = punctuation[c];
+    if (kind === undefined) {
+      const odd = describeOddCharacter(c);
+      throw this.error(`illegal character${odd === undefined ? '' : `, ${odd}`}`, at);
+    }
+    this.#at++;
+    return { kind, text: c, at, end: this.#at };
+  }
+
+  error(reason: string, at: number): HclError {
+    const before = this.#text.slice(0, at);
+    return new HclError(reason, before.split('\n').length, at - before.lastIndexOf('\n'));
+  }
+
+  #match(pattern: RegExp): string | undefined {
+    pattern.lastIndex = this.#at;
+    const found = pattern.exec(this.#text)?.[0];
+    if (found !== undefined) this.#at += found.length;
+    return found;
+  }
+
+  #skip(): void {
+    const text = this.#text;
+    for (;;) {
+      const c = text.charCodeAt(this.#at);
+      if (c === 0x20 || c === 0x0a || c === 0x09 || c === 0x0d) {
+        this.#at++;
+      } else if (c === 0x23 || (c === 0x2f && text.charCodeAt(this.#at + 1) === 0x2f)) {
+        const end = text.indexOf('\n', this.#at);
+        this.#at = end < 0 ? text.length : end;
+      } else if (c === 0x2f && text.charCodeAt(this.#at + 1) === 0x2a) {
+        const end = text.indexOf('*/', this.#at + 2);
+        if (end < 0) throw this.error('comment not terminated', this.#at);
+        this.#at = end + 2;
+      } else return;
+    }
+  }
+
+  /** `${…}` is kept as it is, quotes inside it included. */
+  #string(): string {
+    const start = this.#at++;
+    let result = '';
+    let braces = 0;
+    for (;;) {
+      const c = this.#text[this.#at];
+      if (c === undefined || (c === '\n' && braces === 0)) throw this.error('literal not terminated', start);
+      this.#at++;
+      if (braces === 0 && c === '"') return result;
+      if (c === '$' && this.#text[this.#at] === '{') {
+        braces++;
+        this.#at++;
+        result += '${';
+      } else if (braces === 0 && c === '\\') {
+        result += this.#escape();
+      } else {
+        if (braces > 0 && c === '{') braces++;
+        if (braces > 0 && c === '}') braces--;
+        result += c;
+      }
+    }
+  }
+
+  #escape(): string {
+    const at = this.#at - 1;
+    const simple = this.#match(/[abfnrtv\\"]/y);
+    if (simple !== undefined) return simpleEscapes[simple]!;
+    const coded = this.#match(/[0-7]{3}|x[\da-fA-F]{2}|u[\da-fA-F]{4}|U[\da-fA-F]{8}/y);
+    if (coded === undefined) throw this.error('illegal char escape', at);
+    const code = /^\d/.test(coded) ? Number.parseInt(coded, 8) : Number.parseInt(coded.slice(1), 16);
+    if (code > 0x10_ff_ff) throw this.error('illegal char escape', at);
+    return String.fromCodePoint(code);
+  }
+
+  /**
+   * `<<MARK` keeps the lines as they are, and the blanks before the closing mark after them. `<<-MARK` takes these
+   * blanks away from the beginning of all lines, or of none when one has less: an empty line is enough for that.
+   */
+  #heredoc(): string {
+    const start = this.#at;
+    const opening = this.#match(/<<(-?)([\p{L}\p{Nd}_.-]+)[ \t]*\n/uy);
+    if (opening === undefined) throw this.error("heredoc expected '<<MARK' and a line end", start);
+    const [, indented, mark] = /^<<(-?)(\S+)/.exec(opening)!;
+    const lines: string[] = [];
+    for (;;) {
+      if (this.#at >= this.#text.length) throw this.error('heredoc not terminated', start);
+      const end = this.#text.indexOf('\n', this.#at);
+      const line = this.#text.slice(this.#at, end < 0 ? undefined : end);
+      if (line.trim() === mark) {
+        this.#at += line.trimEnd().length;
+        const indentation = line.slice(0, line.indexOf(mark));
+        if (indented !== '-') return lines.map((each) => `${each}\n`).join('') + indentation;
+        const cut = lines.every((each) => each.startsWith(indentation)) ? indentation.length : 0;
+        return lines.map((each) => `${each.slice(cut)}\n`).join('');
+      }
+      lines.push(line);
+      this.#at = end < 0 ? this.#text.length : end + 1;
+    }
+  }
+}
+
+const simpleEscapes: Readonly<Record<string, string>> = {
+  a: '\x07',
+  b: '\b',
+  f: '\f',
+  n: '\n',
+  r: '\r',
+  t: '\t',
+  v: '\v',
+  '\\': '\\',
+  '"': '"',
+};
+
+class Parser {
+  readonly #scanner: Scanner;
+  readonly #places: TextPlaces | undefined;
+  #token: Token;
+  /** Where the last token that was taken ended. */
+  #end = 0;
+  #depth = 0;
+
+  constructor(text: string, places?: TextPlaces) {
+    // As in the original: a text saved on Windows says the same as one that was not.
+    const normalized = text.replaceAll('\r\n', '\n');
+    places?.begin(normalized);
+    this.#places = places;
+    this.#scanner = new Scanner(normalized);
+    this.#token = this.#scanner.next();
+  }
+
+  *parsing(): Generator<void, HclObject> {
+    const object = yield* this.#entries();
+    if (!this.#is('EOF')) throw this.#error(`unexpected token: ${this.#token.kind}`);
+    return object;
+  }
+
+  #is(kind: TokenKind): boolean {
+    return this.#token.kind === kind;
+  }
+
+  #advance(): Token {
+    const token = this.#token;
+    this.#end = token.end;
+    this.#token = this.#scanner.next();
+    return token;
+  }
+
+  /** Entries up to a closing brace or the end, which stays. */
+  *#entries(): Generator<void, HclObject> {
+    if (++this.#depth > depthMax) throw this.#error(`nested deeper than ${depthMax} levels`);
+    const object = emptyObject();
+    while (!this.#is('EOF') && !this.#is('RBRACE')) {
+      yield* this.#entry(object);
+      if (this.#is('COMMA')) this.#advance();
+      yield;
+    }
+    this.#depth--;
+    return object;
+  }
+
+  *#entry(object: HclObject): Generator<void, void> {
+    const keys: Token[] = [];
+    while (this.#is('IDENT') || this.#is('STRING') || (keys.length === 0 && this.#is('BOOL'))) {
+      keys.push(this.#advance());
+    }
+    const [key, ...labels] = keys;
+    if (key === undefined) {
+      throw this.#error(`expected: IDENT | STRING got: ${this.#token.kind}`);
+    }
+    if (this.#is('ASSIGN')) {
+      if (labels.length > 0) throw this.#error(`nested object expected: LBRACE got: ${this.#token.kind}`);
+      this.#advance();
+      const { at, kind, text } = this.#token;
+      const value = kind === 'LBRACK' ? yield* this.#list() : this.#value();
+      // The first value decides what a key is: a number behind a text is a text.
+      const before = object[key.text];
+      const isText = kind === 'NUMBER' && typeof before === 'string';
+      if (before !== undefined && (typeof before === 'object') !== (typeof value === 'object')) {
+        throw this.#scanner.error(
+          `key '${key.text}' stands above already, and only one of the two is a list or block`,
+          at,
+        );
+      }
+      join(object, key.text, isText ? text : value, at, this.#end, this.#places);
+      return;
+    }
+    if (this.#is('LBRACE')) {
+      if (labels.length + this.#depth > depthMax) throw this.#error(`nested deeper than ${depthMax} levels`);
+      if (object[key.text] !== undefined && typeof object[key.text] !== 'object') {
+        throw this.#error(`key '${key.text}' stands above already, and only one of the two is a list or block`);
+      }
+      const inner = this.#object();
+      const block = labels.reduceRight<HclObject>((within, { text, at }) => {
+        const labelled = emptyObject();
+        labelled[text] = this.#listOf(within, at);
+        return labelled;
+      }, inner);
+      join(object, key.text, this.#listOf(block, key.at), key.at, this.#end, this.#places);
+      return;
+    }
+    if (labels.length > 0) throw this.#error(`nested object expected: LBRACE got: ${this.#token.kind}`);
+    throw this.#error(`key '${key.text}' expected start of object ('{') or assignment ('=')`);
+  }
+
+  /** Objects stand in lists. */
+  #listOf(object: HclObject, from: number): HclObject[] {
+    const list = [object];
+    this.#places?.note(list, 0, from, this.#end);
+    return list;
+  }
+
+  #object(): HclObject {
+    this.#advance();
+    const object = atOnce(this.#entries());
+    if (!this.#is('RBRACE')) {
+      // At the end the original has looked once more.
+      const at = this.#token.at + (this.#is('EOF') ? 1 : 0);
+      throw this.#scanner.error(`object expected closing RBRACE got: ${this.#token.kind}`, at);
+    }
+    this.#advance();
+    return object;
+  }
+
+  #value(): HclValue {
+    switch (this.#token.kind) {
+      case 'STRING':
+      case 'HEREDOC':
+        return this.#advance().text;
+      case 'NUMBER':
+      case 'FLOAT':
+        return toNumber(this.#advance().text);
+      case 'BOOL':
+        return this.#advance().text === 'true';
+      case 'LBRACE': {
+        const from = this.#token.at;
+        return this.#listOf(this.#object(), from);
+      }
+      case 'LBRACK':
+        return atOnce(this.#list());
+      default:
+        throw this.#error(`unknown token: ${this.#token.kind} ${this.#token.text}`.trimEnd());
+    }
+  }
+
+  *#list(): Generator<void, HclValue[]> {
+    if (++this.#depth > depthMax) throw this.#error(`nested deeper than ${depthMax} levels`);
+    this.#advance();
+    const list: HclValue[] = [];
+    for (;;) {
+      while (this.#is('COMMA')) this.#advance();
+      if (this.#is('RBRACK')) break;
+      const from = this.#token.at;
+      list.push(this.#is('LBRACE') ? this.#object() : this.#value());
+      this.#places?.note(list, list.length - 1, from, this.#end);
+      if (!this.#is('COMMA') && !this.#is('RBRACK')) {
+        throw this.#error(`error parsing list, expected comma or list end, got: ${this.#token.kind}`);
+      }
+      yield;
+    }
+    this.#advance();
+    this.#depth--;
+    return list;
+  }
+
+  #error(reason: string): HclError {
+    return this.#scanner.error(reason, this.#token.at);
+  }
+}
+
+function emptyObject(): HclObject {
+  return Object.create(null) as HclObject;
+}
+
+function toNumber(text: string): number {
+  const sign = text.startsWith('-') ? -1 : 1;
+  const digits = text.replace(/^-/, '');
+  const magnitude = /^0\d+$/.test(digits) ? Number.parseInt(digits, 8) : Number(digits);
+  return magnitude === 0 ? 0 : sign * magnitude;
+}

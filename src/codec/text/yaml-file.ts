@@ -1,0 +1,234 @@
+/**
+ * YAML 1.2 as people write it, every value with its place: several documents in a file, merge keys (`<<: *name`),
+ * templates and quotes that came without what YAML needs around them are named instead of taken for something else.
+ */
+import { isAlias, isCollection, isMap, isScalar, isSeq, type Node, Scalar, type YAMLMap } from 'yaml';
+import { atOnce } from '../../interfaces/index.ts';
+import { describeOddCharacter, findOddCharacter, isOddlyQuoted } from './lookalike-characters.ts';
+import type { TextPlace, TextPlaces } from './source-positions.ts';
+import { parsingYamlDocuments, type YamlDocument } from './yaml-documents.ts';
+
+/** Deepest nesting of maps and lists. */
+const depthMax = 128;
+/** More than {@link depthMax}, as texts and comments may have brackets that nobody closes. */
+const bracketsMax = 400;
+/** Values that aliases may add, against the file that explodes. */
+const aliasedValuesMax = 100_000;
+
+export class YamlFileError extends Error {
+  readonly line: number;
+  readonly column: number;
+
+  constructor(message: string, { line, column }: TextPlace) {
+    super(message);
+    this.name = 'YamlFileError';
+    this.line = line;
+    this.column = column;
+  }
+}
+
+/**
+ * @returns the values of the documents that are not empty.
+ * @throws YamlFileError
+ */
+export function parseYamlFile(text: string, places: TextPlaces): unknown[] {
+  return atOnce(parsingYamlFile(text, places));
+}
+
+/** The same as work for turns: what makes a file long are the lists at its top. */
+export function* parsingYamlFile(text: string, places: TextPlaces): Generator<void, unknown[]> {
+  places.begin(text);
+  const fail = (message: string, at: number): YamlFileError => new YamlFileError(message, places.at(at));
+  const deep = yield* findingTooDeep(text);
+  if (deep >= 0) throw fail('nested too deeply', deep);
+  let documents: readonly YamlDocument[];
+  try {
+    documents = yield* parsingYamlDocuments(text);
+  } catch (error) {
+    if (error instanceof RangeError) throw fail('nested too deeply', 0);
+    throw error;
+  }
+  const values: unknown[] = [];
+  for (const { contents, problem } of documents) {
+    if (problem !== undefined) throw fail(causeOf(text, problem.message, problem.pos[0]), problem.pos[0]);
+    const value = yield* new Reader(text, places, fail).reading(contents);
+    if (value !== null) values.push(value);
+  }
+  return values;
+}
+
+/**
+ * Where brackets, or lists begun in one line, are nested too deeply; -1 if nowhere. The library calls itself for each
+ * level, and what is left of the stack then may be too little for Node.js, which ends the process.
+ */
+function* findingTooDeep(text: string): Generator<void, number> {
+  let brackets = 0;
+  let entries = 0;
+  let isLineStart = true;
+  for (let at = 0; at < text.length; at++) {
+    const c = text[at]!;
+    if (c === '\n') {
+      entries = 0;
+      isLineStart = true;
+      yield;
+    } else if (c === '[' || c === '{') brackets++;
+    else if (c === ']' || c === '}') brackets = Math.max(0, brackets - 1);
+    else if (isLineStart && (c === '-' || c === '?') && text[at + 1] === ' ') entries++;
+    else if (c !== ' ') isLineStart = false;
+    if (brackets > bracketsMax || entries > bracketsMax) return at;
+  }
+  return -1;
+}
+
+/** The library's message, unless the line shows a cause that it cannot know of. */
+function causeOf(text: string, message: string, at: number): string {
+  const start = text.lastIndexOf('\n', at - 1) + 1;
+  const end = text.indexOf('\n', at);
+  const line = text.slice(start, end < 0 ? undefined : end);
+  const template = line.trimEnd().endsWith('}}') ? /(?:^|[:-]\s+)(\{\{.*)/s.exec(line.trimEnd())?.[1] : undefined;
+  if (template !== undefined) return quoteTemplate(template);
+  if (text[at] === '`') return `${message}, ${describeOddCharacter('`')!}`;
+  const odd = findOddCharacter(text.slice(0, end < 0 ? undefined : end));
+  const name = odd < 0 ? undefined : describeOddCharacter(text[odd]!);
+  if (name === undefined) return message;
+  const before = text.slice(0, odd);
+  return `${message}. Line ${before.split('\n').length}, column ${odd - before.lastIndexOf('\n')} has ${name}`;
+}
+
+const quoteTemplate = (template: string): string =>
+  `a template is a text and needs quotes: ${template.includes('"') ? `'${template}'` : `"${template}"`}`;
+
+class Reader {
+  readonly #text: string;
+  readonly #places: TextPlaces;
+  readonly #fail: (message: string, at: number) => YamlFileError;
+  readonly #anchors = new Map<string, Node>();
+  #depth = 0;
+  /** Aliases that are being followed. */
+  #following = 0;
+  #aliased = 0;
+
+  constructor(text: string, places: TextPlaces, fail: (message: string, at: number) => YamlFileError) {
+    this.#text = text;
+    this.#places = places;
+    this.#fail = fail;
+  }
+
+  /** The value of a document, in turns for each element of the lists at its top. */
+  *reading(node: Node | null): Generator<void, unknown> {
+    if (!isMap(node) || node.anchor !== undefined) return this.read(node);
+    this.#depth++;
+    return yield* this.#mapping(node, node.range![0], true);
+  }
+
+  read(node: Node | null): unknown {
+    if (node === null) return null;
+    const at = node.range?.[0] ?? 0;
+    if (this.#following > 0 && ++this.#aliased > aliasedValuesMax) {
+      throw this.#fail(`aliases add more than ${aliasedValuesMax} values`, at);
+    }
+    if (isAlias(node)) {
+      const target = this.#anchors.get(node.source);
+      if (target === undefined) throw this.#fail(`nothing above is called &${node.source}`, at);
+      this.#following++;
+      const value = this.#nested(target, at);
+      this.#following--;
+      return value;
+    }
+    if (node.anchor !== undefined) this.#anchors.set(node.anchor, node);
+    return this.#nested(node, at);
+  }
+
+  #nested(node: Node, at: number): unknown {
+    if (isScalar(node)) return this.#scalar(node, at);
+    if (++this.#depth > depthMax) throw this.#fail(`nested deeper than ${depthMax} levels`, at);
+    const value: unknown = isSeq(node)
+      ? atOnce(this.#listing(node.items as (Node | null)[]))
+      : atOnce(this.#mapping(node as YAMLMap, at));
+    this.#depth--;
+    return value;
+  }
+
+  #scalar(node: Scalar, at: number): unknown {
+    const { value } = node;
+    if (node.type === Scalar.PLAIN && typeof value === 'string') this.#requireOrdinary(value, at);
+    return value;
+  }
+
+  /** Quotes and blanks of a web page would become part of the text. */
+  #requireOrdinary(text: string, at: number): void {
+    if (isOddlyQuoted(text)) throw this.#fail(`${text} has ${describeOddCharacter(text[0]!)!}`, at);
+    for (const [end, offset] of [
+      [text[0], 0],
+      [text.at(-1), text.length - 1],
+    ] as const) {
+      const name = end === undefined || end.trim() !== '' ? undefined : describeOddCharacter(end);
+      if (name !== undefined) throw this.#fail(`${JSON.stringify(text.trim())} has ${name}`, at + offset);
+    }
+  }
+
+  *#listing(items: readonly (Node | null)[]): Generator<void, unknown[]> {
+    const list: unknown[] = [];
+    for (const item of items) {
+      this.#note(list, list.length, item);
+      list.push(this.read(item));
+      yield;
+    }
+    return list;
+  }
+
+  *#mapping(node: YAMLMap, at: number, isOutermost = false): Generator<void, Record<string, unknown>> {
+    const map = Object.create(null) as Record<string, unknown>;
+    const merged: (Node | null)[] = [];
+    for (const pair of node.items) {
+      const key = pair.key as Node | null;
+      const value = pair.value as Node | null;
+      if (isCollection(key)) throw this.#unreadableKey(node, at);
+      if (isScalar(key) && key.value === '<<' && key.type === Scalar.PLAIN) merged.push(value);
+      else {
+        const name = this.#keyOf(key);
+        this.#note(map, name, value ?? key);
+        if (isOutermost && isSeq(value) && value.anchor === undefined) {
+          this.#depth++;
+          map[name] = yield* this.#listing(value.items as (Node | null)[]);
+          this.#depth--;
+        } else map[name] = this.read(value);
+      }
+    }
+    for (const value of merged) this.#merge(map, value, at);
+    return map;
+  }
+
+  /** `{{ GetPrivateIP }}` is a map with a map for a key. */
+  #unreadableKey(node: YAMLMap, at: number): YamlFileError {
+    const written = this.#text.slice(at, node.range?.[1]).trim();
+    if (written.startsWith('{{')) return this.#fail(quoteTemplate(written), at);
+    return this.#fail('a key must be a single value', at);
+  }
+
+  #keyOf(key: Node | null): string {
+    const value = key === null ? '' : this.read(key);
+    if (typeof value === 'string') return value;
+    // As written: 1.10 is no 1.1.
+    return this.#text.slice(key?.range?.[0], key?.range?.[1]).trim();
+  }
+
+  /** What a merged map says counts where the map itself, or one merged before, says nothing. */
+  #merge(map: Record<string, unknown>, node: Node | null, at: number): void {
+    const value = this.read(node);
+    for (const source of Array.isArray(value) ? (value as unknown[]) : [value]) {
+      if (typeof source !== 'object' || source === null || Array.isArray(source)) {
+        throw this.#fail('<< takes a map or a list of maps', at);
+      }
+      for (const [key, field] of Object.entries(source)) {
+        if (Object.hasOwn(map, key)) continue;
+        map[key] = field;
+        this.#places.carry(source, key, map, key);
+      }
+    }
+  }
+
+  #note(holder: object, key: string | number, node: Node | null): void {
+    if (node?.range) this.#places.note(holder, key, node.range[0], node.range[1]);
+  }
+}

@@ -1,0 +1,279 @@
+/**
+ * The configuration for `/v1/agent/self`, under the names that Consul's agents have there, for the tools that read it;
+ * secrets are replaced. `HTTPAllowedOrigins` and `Registrator` are Portolan's own.
+ */
+import { formatGoDuration } from '../codec/index.ts';
+import { mapping } from '../interfaces/index.ts';
+import { hostPort, redactUrlPasswords } from '../lib/index.ts';
+import type { Config, GossipConfig } from './config.ts';
+
+/** What the agent has found out where the configuration left it open. */
+export interface KnownAddresses {
+  readonly nodeId: string;
+  readonly advertise: string;
+  readonly advertiseWan: string;
+  readonly tagged: Readonly<Record<string, string>>;
+}
+
+const hidden = 'hidden';
+/** Names of settings whose values are secrets. */
+const secret = /token|secret|password|authorization|accesskey|privatekey/i;
+const nsPerMs = 1e6;
+
+/** Empty secrets stay empty: that they are unset is no secret. Yields after each definition. */
+export function* debuggingConfig(
+  config: Config,
+  known: KnownAddresses,
+): Generator<void, Readonly<Record<string, unknown>>> {
+  const { acl, addresses, autoEncrypt, autopilot, connect, dns, gossip, http, join, limits } = config;
+  const { log, ports, raft, server, telemetry, tls, unixSockets } = config;
+  const view = {
+    ACLAgentMasterToken: concealed(acl.tokens.agentMaster),
+    ACLAgentToken: concealed(acl.tokens.agent),
+    ACLDatacenter: config.primaryDatacenter,
+    ACLDefaultPolicy: acl.defaultPolicy,
+    ACLDownPolicy: acl.downPolicy,
+    ACLEnableKeyListPolicy: acl.enableKeyListPolicy,
+    ACLEnableTokenPersistence: acl.enableTokenPersistence,
+    ACLMasterToken: concealed(acl.tokens.master),
+    ACLPolicyTTL: duration(acl.policyTtlMs),
+    ACLReplicationToken: concealed(acl.tokens.replication),
+    ACLRoleTTL: duration(acl.roleTtlMs),
+    ACLToken: concealed(acl.tokens.default),
+    ACLTokenReplication: acl.enableTokenReplication,
+    ACLTokenTTL: duration(acl.tokenTtlMs),
+    ACLsEnabled: acl.enabled,
+    AdvertiseAddrLAN: known.advertise,
+    AdvertiseAddrWAN: known.advertiseWan,
+    AllowWriteHTTPFrom: http.allowWriteFrom,
+    AutoEncryptAllowTLS: autoEncrypt.allowTls,
+    AutoEncryptDNSSAN: autoEncrypt.dnsSan,
+    AutoEncryptIPSAN: autoEncrypt.ipSan,
+    AutoEncryptTLS: autoEncrypt.tls,
+    AutopilotCleanupDeadServers: autopilot.cleanupDeadServers,
+    AutopilotLastContactThreshold: duration(autopilot.lastContactThresholdMs),
+    AutopilotMaxTrailingLogs: autopilot.maxTrailingLogs,
+    AutopilotMinQuorum: autopilot.minQuorum,
+    AutopilotServerStabilizationTime: duration(autopilot.serverStabilizationTimeMs),
+    BindAddr: addresses.bind,
+    Bootstrap: server.bootstrap,
+    BootstrapExpect: server.bootstrapExpect,
+    CAFile: tls.caFile,
+    CAPath: tls.caPath,
+    CertFile: tls.certFile,
+    CheckOutputMaxSize: config.checkOutputMaxSize,
+    CheckUpdateInterval: duration(config.checkUpdateIntervalMs),
+    Checks: yield* mapping(config.checks, ({ id, name }) => ({ ID: id ?? '', Name: name })),
+    ClientAddrs: addresses.client,
+    ConnectCAProvider: connect.caProvider,
+    ConnectEnabled: connect.enabled,
+    ConnectMeshGatewayWANFederationEnabled: connect.meshGatewayWanFederation,
+    ConnectSidecarMaxPort: ports.sidecarMax,
+    ConnectSidecarMinPort: ports.sidecarMin,
+    DNSARecordLimit: dns.aRecordLimit,
+    DNSAddrs: listeners(addresses.dns, ports.dns).flatMap((at) => [at, at.replace('tcp:', 'udp:')]),
+    DNSAllowStale: dns.allowStale,
+    DNSAltDomain: dns.altDomain,
+    DNSCacheMaxAge: duration(dns.cacheMaxAgeMs),
+    DNSDisableCompression: dns.disableCompression,
+    DNSDomain: dns.domain,
+    DNSEnableTruncate: dns.enableTruncate,
+    DNSMaxStale: duration(dns.maxStaleMs),
+    DNSNodeMetaTXT: dns.nodeMetaTxt,
+    DNSNodeTTL: duration(dns.nodeTtlMs),
+    DNSOnlyPassing: dns.onlyPassing,
+    DNSPort: ports.dns,
+    DNSRecursorTimeout: duration(dns.recursorTimeoutMs),
+    DNSRecursors: dns.recursors,
+    DNSSOA: { Expire: dns.soa.expire, Minttl: dns.soa.minTtl, Refresh: dns.soa.refresh, Retry: dns.soa.retry },
+    DNSServiceTTL: Object.fromEntries(Object.entries(dns.serviceTtlMs).map(([name, ms]) => [name, duration(ms)])),
+    DNSUDPAnswerLimit: dns.udpAnswerLimit,
+    DNSUseCache: dns.useCache,
+    DataDir: config.dataDir ?? '',
+    Datacenter: config.datacenter,
+    DefaultQueryTime: duration(config.defaultQueryTimeMs),
+    DevMode: config.devMode,
+    DisableCoordinates: config.disableCoordinates,
+    DisableHTTPUnprintableCharFilter: http.disableUnprintableCharFilter,
+    DisableHostNodeID: config.disableHostNodeId,
+    DisableKeyringFile: gossip.disableKeyringFile,
+    DisableRemoteExec: config.disableRemoteExec,
+    DisableUpdateCheck: config.disableUpdateCheck,
+    DiscardCheckOutput: config.discardCheckOutput,
+    DiscoveryMaxStale: duration(config.discoveryMaxStaleMs),
+    EnableAgentTLSForChecks: tls.forChecks,
+    EnableCentralServiceConfig: server.centralServiceConfig,
+    EnableDebug: config.enableDebug,
+    EnableLocalScriptChecks: config.enableLocalScriptChecks,
+    EnableRemoteScriptChecks: config.enableRemoteScriptChecks,
+    EnableUI: config.ui.enabled,
+    EncryptKey: concealed(gossip.encrypt),
+    EncryptVerifyIncoming: gossip.verifyIncoming,
+    EncryptVerifyOutgoing: gossip.verifyOutgoing,
+    ExposeMaxPort: ports.exposeMax,
+    ExposeMinPort: ports.exposeMin,
+    GRPCAddrs: listeners(addresses.grpc, ports.grpc),
+    GRPCPort: ports.grpc,
+    ...gossipView('LAN', gossip.lan),
+    ...gossipView('WAN', gossip.wan),
+    HTTPAddrs: listeners(addresses.http, ports.http),
+    HTTPAllowedOrigins: http.allowedOrigins,
+    HTTPBlockEndpoints: http.blockEndpoints,
+    HTTPMaxConnsPerClient: limits.httpMaxConnsPerClient,
+    HTTPPort: ports.http,
+    HTTPResponseHeaders: sanitized(http.responseHeaders),
+    HTTPSAddrs: listeners(addresses.https, ports.https),
+    HTTPSHandshakeTimeout: duration(limits.httpsHandshakeTimeoutMs),
+    HTTPSPort: ports.https,
+    HTTPUseCache: http.useCache,
+    KVMaxValueSize: limits.kvMaxValueBytes,
+    KeyFile: concealed(tls.keyFile),
+    LeaveDrainTime: duration(config.performance.leaveDrainTimeMs),
+    LeaveOnTerm: config.leaveOnTerminate,
+    Logging: {
+      EnableSyslog: log.syslog,
+      LogFilePath: log.file,
+      LogJSON: log.json,
+      LogLevel: log.level,
+      LogRotateBytes: log.rotateBytes,
+      LogRotateDuration: duration(log.rotateDurationMs),
+      LogRotateMaxFiles: log.rotateMaxFiles,
+      SyslogFacility: log.syslogFacility,
+    },
+    MaxQueryTime: duration(config.maxQueryTimeMs),
+    NodeID: known.nodeId,
+    NodeMeta: sanitized(config.nodeMeta),
+    NodeName: config.nodeName,
+    PidFile: config.pidFile,
+    PrimaryDatacenter: config.primaryDatacenter,
+    PrimaryGateways: sanitized(join.primaryGateways),
+    PrimaryGatewaysInterval: duration(join.primaryGatewaysIntervalMs),
+    RPCAdvertiseAddr: at(known.advertise, ports.server),
+    RPCBindAddr: at(addresses.bind, ports.server),
+    RPCHandshakeTimeout: duration(limits.rpcHandshakeTimeoutMs),
+    RPCHoldTimeout: duration(config.performance.rpcHoldTimeoutMs),
+    RPCMaxBurst: limits.rpcMaxBurst,
+    RPCMaxConnsPerClient: limits.rpcMaxConnsPerClient,
+    RPCProtocol: server.protocol,
+    RPCRateLimit: limits.rpcRate,
+    RaftProtocol: server.raftProtocol,
+    RaftSnapshotInterval: duration(raft.snapshotIntervalMs),
+    RaftSnapshotThreshold: raft.snapshotThreshold,
+    RaftTrailingLogs: raft.trailingLogs,
+    ReconnectTimeoutLAN: duration(config.reconnectTimeoutMs),
+    ReconnectTimeoutWAN: duration(config.reconnectTimeoutWanMs),
+    Registrator: sanitized(config.registrator),
+    RejoinAfterLeave: join.rejoinAfterLeave,
+    RetryJoinIntervalLAN: duration(join.retryIntervalMs),
+    RetryJoinIntervalWAN: duration(join.retryIntervalWanMs),
+    RetryJoinLAN: sanitized(join.retry),
+    RetryJoinMaxAttemptsLAN: join.retryMax,
+    RetryJoinMaxAttemptsWAN: join.retryMaxWan,
+    RetryJoinWAN: sanitized(join.retryWan),
+    SerfAdvertiseAddrLAN: at(known.advertise, ports.serfLan),
+    SerfAdvertiseAddrWAN: ports.serfWan > 0 ? at(known.advertiseWan, ports.serfWan) : '',
+    SerfAllowedCIDRsLAN: addresses.serfLanAllowedCidrs,
+    SerfAllowedCIDRsWAN: addresses.serfWanAllowedCidrs,
+    SerfBindAddrLAN: at(addresses.serfLan, ports.serfLan),
+    SerfBindAddrWAN: ports.serfWan > 0 ? at(addresses.serfWan, ports.serfWan) : '',
+    SerfPortLAN: ports.serfLan,
+    SerfPortWAN: ports.serfWan,
+    ServerMode: server.enabled,
+    ServerName: tls.serverName,
+    ServerPort: ports.server,
+    Services: yield* mapping(config.services, (service) => ({
+      Address: service.address ?? '',
+      ID: service.id ?? '',
+      Name: service.name,
+      Port: service.port ?? 0,
+      Tags: service.tags ?? [],
+    })),
+    SessionTTLMin: duration(server.sessionTtlMinMs),
+    SkipLeaveOnInt: config.skipLeaveOnInterrupt,
+    StartJoinAddrsLAN: sanitized(join.start),
+    StartJoinAddrsWAN: sanitized(join.startWan),
+    TLSCipherSuites: tls.cipherSuites,
+    TLSMinVersion: tls.minVersion,
+    TLSPreferServerCipherSuites: tls.preferServerCipherSuites,
+    TaggedAddresses: known.tagged,
+    Telemetry: {
+      AllowedPrefixes: telemetry.allowedPrefixes,
+      BlockedPrefixes: telemetry.blockedPrefixes,
+      DisableHostname: telemetry.disableHostname,
+      DogstatsdAddr: telemetry.dogstatsdAddress,
+      DogstatsdTags: telemetry.dogstatsdTags,
+      FilterDefault: telemetry.filterDefault,
+      MetricsPrefix: telemetry.metricsPrefix,
+      PrometheusRetentionTime: duration(telemetry.prometheusRetentionMs),
+      StatsdAddr: telemetry.statsdAddress,
+      StatsiteAddr: telemetry.statsiteAddress,
+    },
+    TranslateWANAddrs: addresses.translateWan,
+    TxnMaxReqLen: limits.txnMaxBytes,
+    UIContentPath: config.ui.contentPath,
+    UIDir: config.ui.dir,
+    UnixSocketGroup: unixSockets.group,
+    UnixSocketMode: unixSockets.mode,
+    UnixSocketUser: unixSockets.user,
+    VerifyIncoming: tls.verifyIncoming,
+    VerifyIncomingHTTPS: tls.verifyIncomingHttps,
+    VerifyIncomingRPC: tls.verifyIncomingRpc,
+    VerifyOutgoing: tls.verifyOutgoing,
+    VerifyServerHostname: tls.verifyServerHostname,
+    Watches: config.watches.map(({ type }) => ({ Type: type })),
+  };
+  return Object.fromEntries(Object.entries(view).sort(([a], [b]) => (a < b ? -1 : Number(a > b))));
+}
+
+function gossipView(pool: 'LAN' | 'WAN', settings: GossipConfig): Readonly<Record<string, unknown>> {
+  return {
+    [`Gossip${pool}GossipInterval`]: duration(settings.gossipIntervalMs),
+    [`Gossip${pool}GossipNodes`]: settings.gossipNodes,
+    [`Gossip${pool}ProbeInterval`]: duration(settings.probeIntervalMs),
+    [`Gossip${pool}ProbeTimeout`]: duration(settings.probeTimeoutMs),
+    [`Gossip${pool}RetransmitMult`]: settings.retransmitMult,
+    [`Gossip${pool}SuspicionMult`]: settings.suspicionMult,
+  };
+}
+
+function duration(ms: number): string {
+  return formatGoDuration(ms * nsPerMs);
+}
+
+function at(host: string, port: number): string {
+  return `tcp://${hostPort(host, port)}`;
+}
+
+/** Where a front listens, if it does. */
+function listeners(hosts: readonly string[], port: number): readonly string[] {
+  if (port <= 0) return [];
+  return hosts.map((host) => (host.startsWith('unix:') ? host : at(host, port)));
+}
+
+function concealed(value: string): string {
+  return value === '' ? '' : hidden;
+}
+
+/** Without the values of keys that are named like a secret, and without the credentials in join strings. */
+function sanitized(value: unknown): unknown {
+  if (typeof value === 'string') return redactUrlPasswords(withoutCredentials(value));
+  if (Array.isArray(value)) return value.map(sanitized);
+  if (typeof value !== 'object' || value === null) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([key, field]) => [
+      key,
+      secret.test(key.replaceAll(/[_-]/g, '')) && field !== '' && (typeof field === 'string' || Array.isArray(field))
+        ? hidden
+        : sanitized(field),
+    ]),
+  );
+}
+
+/** `provider=aws … secret_access_key=x`. */
+function withoutCredentials(text: string): string {
+  if (!text.includes('provider=')) return text;
+  return text.replaceAll(
+    /(?<![\w-])(?=[\w-]*?(?:secret|token|password|access_key))([\w-]+=)(?:"(?:[^"\\]|\\.)*"|\S+)/g,
+    `$1${hidden}`,
+  );
+}

@@ -1,0 +1,310 @@
+/**
+ * From what a file says to what the settings are, driven by tables of keys: types are strict, keys match in any case,
+ * unknown keys are errors, a list of one element counts as the element, because HCL cannot say it otherwise, and a
+ * block that stands several times counts each time. Error texts are Consul's; the place and what to write instead
+ * follow on a line of their own.
+ */
+import type { TextPlaces } from '../../codec/index.ts';
+import { atOnce } from '../../interfaces/index.ts';
+import { multiErrorText } from '../../lib/index.ts';
+import type { Origins, SettingsText } from '../sources/source-locations.ts';
+import { likelyKey, remedyFor } from '../sources/typo-hints.ts';
+import { ConfigError, mergeValues, type Raw, type Schema, type Spec } from './schema.ts';
+
+/** Another spelling of some keys, lowercase → key; it holds below every path that ends in `within`. */
+export type Aliases = Readonly<Record<string, string>>;
+
+export interface DecodeOptions {
+  /** For the messages. */
+  readonly path: string;
+  readonly places: TextPlaces;
+  /** Whether the text has several lines, so that a place in it says something. */
+  readonly hasLines: boolean;
+  /** Extra spellings inside check definitions. */
+  readonly checkAliases: Aliases;
+  readonly format: 'json' | 'hcl' | 'yaml';
+  /** Told where the settings that come out were written. */
+  readonly origins: Origins;
+  /** What is to be said of a key that the table does not have; `isNamed`: a key `name` stands beside it. */
+  readonly wordOn: (path: string, isNamed: boolean) => string | undefined;
+}
+
+/** Beyond so many unknown keys the file is of another kind, and what each may have meant helps nobody. */
+const explainedKeysMax = 100;
+
+/**
+ * The work of it, in turns for each element of the lists at the top.
+ * @throws ConfigError listing every wrong type, or else every unknown key.
+ */
+export function* decoding<const S extends Schema>(
+  schema: S,
+  value: unknown,
+  options: DecodeOptions,
+): Generator<void, Raw<S>> {
+  const decoder = new Decoder(options);
+  const raw = isObject(value) ? yield* decoder.fields(schema, value, '') : decoder.block(schema, { '': value }, '', '');
+  decoder.finish();
+  return raw as Raw<S>;
+}
+
+/** What holds a value: an object or a list. */
+type Holder = Readonly<Record<string | number, unknown>>;
+type Blocks = Extract<Spec, { readonly blocks: Schema }>;
+type DecodeItem = (list: Holder, index: number, path: string) => unknown;
+
+class Decoder {
+  readonly #options: DecodeOptions;
+  readonly #text: SettingsText;
+  readonly #wrong: string[] = [];
+  readonly #unknown: string[] = [];
+
+  constructor(options: DecodeOptions) {
+    this.#options = options;
+    const { path, places, hasLines } = options;
+    this.#text = { path, places: hasLines ? places : undefined };
+  }
+
+  finish(): void {
+    const { path } = this.#options;
+    if (this.#wrong.length > 0) {
+      const list = this.#wrong.toSorted().map((problem) => `* ${problem}`);
+      throw new ConfigError(`failed to parse ${path}: ${list.length} error(s) decoding:\n\n${list.join('\n')}`);
+    }
+    if (this.#unknown.length > 0) throw new ConfigError(`failed to parse ${path}: ${multiErrorText(this.#unknown)}`);
+  }
+
+  /** The value of `key` in `holder` as a block; several objects count as one, field by field. */
+  block(schema: Schema, holder: Holder, key: string | number, path: string): unknown {
+    const value = holder[key];
+    const sources = Array.isArray(value) ? (value as unknown[]) : [value];
+    if (sources.length === 0) return undefined;
+    if (!sources.every(isObject)) {
+      return this.#expected(path, 'a map', sources.length === 1 ? sources[0] : value, true, holder, key);
+    }
+    return mergeValues(
+      { block: schema },
+      sources.map((source) => atOnce(this.fields(schema, source, path))),
+      this.#options.origins,
+    );
+  }
+
+  /** The fields of one object, in turns for each element of its lists of blocks. */
+  *fields(schema: Schema, source: Holder, path: string): Generator<void, unknown> {
+    const result: Record<string, unknown> = {};
+    this.#noteAll(result, source);
+    for (const key of Object.keys(source)) {
+      const known = this.#knownKey(schema, source, key, path);
+      if (known === undefined) continue;
+      const spec = schema[known]!;
+      const at = path === '' ? known : `${path}.${known}`;
+      const decoded =
+        typeof spec === 'object' && 'blocks' in spec
+          ? yield* this.#blocks(spec, source, key, at)
+          : this.#value(spec, source, key, at);
+      if (decoded === undefined) continue;
+      // The same key in another letter case.
+      const before = result[known];
+      result[known] = before === undefined ? decoded : mergeValues(spec, [before, decoded], this.#options.origins);
+      if (known !== key || before !== undefined) this.#noteOrigin(result, known, source, key);
+    }
+    return result;
+  }
+
+  /** The key as the table has it; undefined, and told, when it has none, and where nothing is set. */
+  #knownKey(schema: Schema, source: Holder, key: string, path: string): string | undefined {
+    const known = this.#keyOf(schema, key);
+    if (known === undefined) {
+      this.#unknown.push(this.#unknownKey(schema, source, key, path === '' ? key : `${path}.${key}`));
+      return undefined;
+    }
+    return source[key] === null || source[key] === undefined ? undefined : known;
+  }
+
+  #keyOf(schema: Schema, key: string): string | undefined {
+    const lower = key.toLowerCase();
+    if (Object.hasOwn(schema, lower)) return lower;
+    const alias = Object.hasOwn(this.#options.checkAliases, lower) ? this.#options.checkAliases[lower] : undefined;
+    return alias !== undefined && 'docker_container_id' in schema ? alias : undefined;
+  }
+
+  #value(spec: Exclude<Spec, Blocks>, holder: Holder, key: string | number, path: string): unknown {
+    const value = holder[key];
+    if (typeof spec === 'object') {
+      if ('block' in spec) return this.block(spec.block, holder, key, path);
+      return this.#map(holder, key, path, (map, name, at) => this.block(spec.mapOf, map, name, at));
+    }
+    switch (spec) {
+      case 'any':
+        return this.#free(value);
+      case 'freeform':
+        return this.#map(holder, key, path, (map, name) => this.#free(map[name]));
+      case 'freeforms':
+        return this.#list(holder, key, path, (list, index, at) =>
+          this.#map(list, index, at, (map, name) => this.#free(map[name])),
+        );
+      case 'strings':
+        return this.#list(holder, key, path, (list, index, at) => this.#value('string', list, index, at));
+      case 'map':
+        return this.#map(holder, key, path, (map, name, at) => this.#value('string', map, name, at));
+      case 'multimap':
+        return this.#map(holder, key, path, (map, name, at) => this.#value('strings', map, name, at));
+      default:
+        return Array.isArray(value) && value.length === 1
+          ? this.#scalar(spec, value as unknown as Holder, 0, path)
+          : this.#scalar(spec, holder, key, path);
+    }
+  }
+
+  #blocks({ blocks, alone }: Blocks, holder: Holder, key: string | number, path: string): Generator<void, unknown> {
+    const value = holder[key];
+    const isOne = alone === true && (!Array.isArray(value) || value.length === 1);
+    return this.#listing(holder, key, path, (list, index, at) => this.block(blocks, list, index, isOne ? path : at));
+  }
+
+  #scalar(spec: 'string' | 'bool' | 'int' | 'float', holder: Holder, key: string | number, path: string): unknown {
+    const value = holder[key];
+    if (spec === 'string' && typeof value === 'string') return value;
+    if (spec === 'bool' && typeof value === 'boolean') return value;
+    if (spec === 'float' && typeof value === 'number') return value;
+    if (spec === 'int' && typeof value === 'number') return Math.trunc(value);
+    if (this.#options.format === 'yaml') {
+      // In YAML the reader of a value decides what it is: a version 1.20 is the text "1.20", and `yes` is true.
+      const written = this.#options.places.written(holder, key) ?? '';
+      if (spec === 'string' && typeof value !== 'object') return written;
+      if (spec === 'bool' && /^(?:yes|on)$/i.test(written)) return true;
+      if (spec === 'bool' && /^(?:no|off)$/i.test(written)) return false;
+    }
+    const type = { string: 'string', bool: 'bool', int: 'int', float: 'float64' }[spec];
+    return this.#expected(path, type, value, false, holder, key);
+  }
+
+  #list(holder: Holder, key: string | number, path: string, item: DecodeItem): unknown {
+    return atOnce(this.#listing(holder, key, path, item));
+  }
+
+  *#listing(holder: Holder, key: string | number, path: string, item: DecodeItem): Generator<void, unknown> {
+    const value = holder[key];
+    if (Array.isArray(value) || isObject(value)) {
+      // A block that stands alone is a list of one.
+      const list = (Array.isArray(value) ? value : [value]) as readonly unknown[];
+      const result: unknown[] = [];
+      this.#noteAll(result, list);
+      for (let i = 0; i < list.length; i++) {
+        const decoded = item(list as unknown as Holder, i, `${path}[${i}]`);
+        yield;
+        if (decoded === undefined) continue;
+        if (result.length !== i) this.#noteOrigin(result, result.length, list, i);
+        result.push(decoded);
+      }
+      return result;
+    }
+    const type = this.#typeOf(value).split('[')[0];
+    this.#wrong.push(
+      `'${path}': source data must be an array or slice, got ${type}${this.#remark(holder, key, remedyFor('strings', value, path))}`,
+    );
+    return undefined;
+  }
+
+  #map(
+    holder: Holder,
+    key: string | number,
+    path: string,
+    item: (map: Holder, name: string, path: string) => unknown,
+  ): unknown {
+    const value = holder[key];
+    const sources = Array.isArray(value) ? (value as unknown[]) : [value];
+    if (!sources.every(isObject)) {
+      return this.#expected(path, 'a map', sources.length === 1 ? sources[0] : value, true, holder, key);
+    }
+    const map = Object.fromEntries(
+      sources.flatMap((source) =>
+        Object.keys(source).map((name) => [name, item(source, name, `${path}[${name}]`)] as const),
+      ),
+    );
+    if (sources.length > 0) this.#noteAll(map, sources[0]!);
+    for (const source of sources.slice(1)) {
+      for (const name of Object.keys(source)) this.#noteOrigin(map, name, source, name);
+    }
+    return map;
+  }
+
+  /** A value that the table says nothing about. */
+  #free(value: unknown): unknown {
+    return this.#options.format === 'hcl' ? unwrapBlocks(value) : plain(value);
+  }
+
+  #expected(
+    path: string,
+    type: string,
+    value: unknown,
+    container: boolean,
+    holder: Holder,
+    key: string | number,
+  ): undefined {
+    const got = this.#typeOf(value);
+    const problem = container
+      ? `'${path}' expected ${type}, got '${got.startsWith('[]') ? 'slice' : got}'`
+      : `'${path}' expected type '${type}', got unconvertible type '${got}'`;
+    this.#wrong.push(problem + this.#remark(holder, key, remedyFor(type, value, path)));
+    return undefined;
+  }
+
+  #typeOf(value: unknown): string {
+    if (typeof value === 'boolean') return 'bool';
+    if (typeof value === 'number') {
+      return this.#options.format === 'hcl' && Number.isInteger(value) ? 'int' : 'float64';
+    }
+    if (typeof value === 'bigint') return 'float64';
+    if (Array.isArray(value)) return '[]interface {}';
+    return typeof value === 'object' ? 'map[string]interface {}' : typeof value;
+  }
+
+  #unknownKey(schema: Schema, source: Holder, key: string, path: string): string {
+    if (this.#unknown.length >= explainedKeysMax) return `invalid config key ${path}`;
+    const isNamed = Object.keys(source).some((other) => other.toLowerCase() === 'name');
+    const word = this.#options.wordOn(path, isNamed);
+    const likely = word === undefined ? likelyKey(schema, key) : undefined;
+    const hint = word ?? (likely === undefined ? undefined : `did you mean ${likely}?`);
+    const line = this.#options.hasLines || hint ? this.#options.places.of(source, key)?.line : undefined;
+    return `invalid config key ${path}${remark('\t', line === undefined ? '' : `line ${line}`, hint)}`;
+  }
+
+  #remark(holder: Holder, key: string | number, remedy: string | undefined): string {
+    const { hasLines, places } = this.#options;
+    const place = hasLines ? places.of(holder, key) : undefined;
+    return remark('', place === undefined ? '' : `line ${place.line}, column ${place.column}`, remedy);
+  }
+
+  #noteAll(holder: object, written: object): void {
+    this.#options.origins.noteAll(holder, { text: this.#text, holder: written });
+  }
+
+  #noteOrigin(holder: object, key: string | number, written: object, writtenKey: string | number): void {
+    this.#options.origins.note(holder, key, { text: this.#text, holder: written, key: writtenKey });
+  }
+}
+
+/** The place and what to do about it, on a line of their own. */
+function remark(indent: string, place: string, remedy = ''): string {
+  const text = [place, remedy].filter((part) => part !== '').join(': ');
+  return text === '' ? '' : `\n${indent}  ${text}`;
+}
+
+const isObject = (value: unknown): value is Holder =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+
+/** The value with ordinary objects, whatever prototypes the parsers gave theirs. */
+function plain(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(plain);
+  if (!isObject(value)) return value;
+  return Object.fromEntries(Object.entries(value).map(([key, field]) => [key, plain(field)]));
+}
+
+/** Free-form values of HCL: a list of one object was most likely a block. */
+function unwrapBlocks(value: unknown): unknown {
+  if (Array.isArray(value)) {
+    return value.length === 1 && isObject(value[0]) ? unwrapBlocks(value[0]) : value.map(unwrapBlocks);
+  }
+  if (!isObject(value)) return value;
+  return Object.fromEntries(Object.entries(value).map(([key, field]) => [key, unwrapBlocks(field)]));
+}

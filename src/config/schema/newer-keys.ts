@@ -1,0 +1,137 @@
+import type { Origins } from '../sources/source-locations.ts';
+/**
+ * Keys that newer versions have put in the place of others: taken over where they say the same. Where they say what
+ * this version cannot do and passing over them would leave a door open, they are refused with the key to use.
+ */
+import type { FilledConfig } from './defaults.ts';
+import type { RawConfig, RawTls } from './keys.ts';
+import { ConfigError } from './schema.ts';
+
+/** Newer key → the one that says the same here. */
+const successors: readonly (readonly [newer: string, older: string])[] = [
+  ['ui_config.enabled', 'ui'],
+  ['ui_config.dir', 'ui_dir'],
+  ['ui_config.content_path', 'ui_content_path'],
+  ['acl.tokens.initial_management', 'acl.tokens.master'],
+  ['acl.tokens.agent_recovery', 'acl.tokens.agent_master'],
+];
+
+/**
+ * Moves what stands under newer keys of one file, so that files and flags win over each other in the usual order. `raw`
+ * is changed: nobody else has it yet.
+ */
+export function takeOver(raw: RawConfig, origins: Origins): RawConfig {
+  const holderOf = (path: readonly string[]): Record<string, unknown> | undefined =>
+    path.slice(0, -1).reduce<unknown>((holder, key) => (holder as Record<string, unknown> | undefined)?.[key], raw) as
+      | Record<string, unknown>
+      | undefined;
+  for (const [newer, older] of successors.map((pair) => pair.map((path) => path.split('.')))) {
+    const [from, to] = [holderOf(newer!), holderOf(older!)];
+    const [key, oldKey] = [newer!.at(-1)!, older!.at(-1)!];
+    if (from?.[key] === undefined || to === undefined) continue;
+    to[oldKey] = from[key];
+    origins.carry(from, key, to, oldKey);
+    delete from[key];
+  }
+  return raw;
+}
+
+/** Settings of the block `tls` that all listeners share here. */
+const shared = ['ca_file', 'ca_path', 'cert_file', 'key_file', 'tls_min_version', 'tls_cipher_suites'] as const;
+
+/** The block `tls` in the place of the old keys at the top. @throws ConfigError */
+export function withTlsBlock(c: FilledConfig): FilledConfig {
+  if (c.tls === undefined) return c;
+  const { defaults = {}, internal_rpc: rpc = {}, https = {}, grpc = {} } = c.tls;
+  const of = <K extends keyof RawTls>(listener: RawTls, key: K): RawTls[K] => listener[key] ?? defaults[key];
+  const result: { -readonly [K in keyof FilledConfig]: FilledConfig[K] } = { ...c };
+  for (const key of shared) {
+    const given = Object.entries({ internal_rpc: rpc, https, grpc }).filter(
+      ([, listener]) => listener[key] !== undefined,
+    );
+    const value = defaults[key] ?? given[0]?.[1][key];
+    const other = given.find(([, listener]) => listener[key] !== value);
+    if (other !== undefined) {
+      throw new ConfigError(
+        `tls.${other[0]}.${key} differs from what the other listeners have, and this version has one ${key} for all. ` +
+          `Set tls.defaults.${key}, or ${key} at the top`,
+        `tls.${other[0]}.${key}`,
+      );
+    }
+    if (value === undefined) continue;
+    // TLSv1_2 and tls12 are one.
+    if (key === 'tls_min_version') result[key] = value.replace(/^TLSv(\d)_(\d)$/i, 'tls$1$2');
+    else result[key] = value;
+  }
+  const rpcVerifies = of(rpc, 'verify_incoming') ?? false;
+  const httpsVerifies = of(https, 'verify_incoming') ?? false;
+  if (grpc.verify_incoming === true && !(rpcVerifies && httpsVerifies)) {
+    throw new ConfigError(
+      'tls.grpc.verify_incoming has no counterpart here: gRPC is without TLS in this version. Remove it, and let ' +
+        'addresses.grpc be one that only trusted hosts reach',
+      'tls.grpc.verify_incoming',
+    );
+  }
+  const verifiesAny = [defaults, rpc, https].some((listener) => listener.verify_incoming !== undefined);
+  if (verifiesAny) {
+    result.verify_incoming = rpcVerifies && httpsVerifies;
+    result.verify_incoming_rpc = rpcVerifies;
+    result.verify_incoming_https = httpsVerifies;
+  }
+  const outgoing = of(rpc, 'verify_outgoing');
+  const hostname = of(rpc, 'verify_server_hostname');
+  if (outgoing !== undefined) result.verify_outgoing = outgoing;
+  if (hostname !== undefined) result.verify_server_hostname = hostname;
+  return result;
+}
+
+/** @throws ConfigError for what must not be passed over. */
+export function refuseUnsafe(c: FilledConfig): void {
+  const refuse = (key: string, reason: string): never => {
+    throw new ConfigError(`${key} ${reason}`, key);
+  };
+  const intentions = c.default_intention_policy;
+  if (intentions !== undefined && intentions !== '' && intentions !== c.acl.default_policy) {
+    refuse(
+      'default_intention_policy',
+      'does not exist in this version: acl.default_policy decides about intentions, too',
+    );
+  }
+  if (c.partition !== undefined && c.partition !== '' && c.partition !== 'default') {
+    refuse('partition', 'is a Consul Enterprise configuration. Remove it, or write "default"');
+  }
+}
+
+/** Keys that older versions had, and those of definitions that only newer ones have: path → what to say. */
+const words: Readonly<Record<string, string>> = {
+  'check.script': 'write args, a list: args = ["/bin/sh", "-c", "…"]',
+  recursor: 'write recursors, a list',
+  statsd_addr: 'write telemetry { statsd_address = "…" }',
+  statsite_addr: 'write telemetry { statsite_address = "…" }',
+  statsite_prefix: 'write telemetry { metrics_prefix = "…" }',
+  dogstatsd_addr: 'write telemetry { dogstatsd_addr = "…" }',
+  dogstatsd_tags: 'write telemetry { dogstatsd_tags = […] }',
+  http_api_response_headers: 'write http_config { response_headers { … } }',
+  retry_join_ec2: 'write retry_join = ["provider=aws tag_key=… tag_value=…"]',
+  retry_join_gce: 'write retry_join = ["provider=gce …"]',
+  retry_join_azure: 'write retry_join = ["provider=azure …"]',
+  'addresses.rpc': 'remove it: the command line uses HTTP',
+  'ports.rpc': 'remove it: the command line uses HTTP; the port of the servers is ports.server',
+  'service.connect.proxy': 'write connect { sidecar_service { } }',
+  'proxy.mode': 'this version has no transparent proxy',
+  'proxy.transparent_proxy': 'this version has no transparent proxy',
+  'upstreams.destination_peer': 'this version has no peerings',
+  'upstreams.destination_partition': 'a Consul Enterprise configuration',
+  'upstreams.local_bind_socket_path': 'write local_bind_port; this version binds no upstream to a unix socket',
+  'upstreams.local_bind_socket_mode': 'write local_bind_port; this version binds no upstream to a unix socket',
+};
+
+/** What is to be said of a key that does not exist here, by its path. */
+export function wordOnKey(path: string): string | undefined {
+  const plain = path
+    .replaceAll(/\[[^\]]*\]/g, '')
+    .replace(/\bservices\b/g, 'service')
+    .replace(/\bchecks\b/g, 'check');
+  const parts = plain.split('.');
+  return [plain, parts.slice(-2).join('.'), parts.length === 1 ? plain : ''].map((key) => words[key]).find(Boolean);
+}

@@ -1,0 +1,119 @@
+/** Tables of keys: what a setting may be, and how two layers of settings become one. */
+import type { Origins } from '../sources/source-locations.ts';
+
+export type Spec =
+  | 'string'
+  | 'bool'
+  /** A fraction is cut off. */
+  | 'int'
+  | 'float'
+  | 'strings'
+  /** string → string */
+  | 'map'
+  /** string → list of strings */
+  | 'multimap'
+  | 'any'
+  /** A map with keys of its own, like the settings of a proxy. */
+  | 'freeform'
+  /** A list of such maps. */
+  | 'freeforms'
+  | { readonly block: Schema; readonly whole?: boolean }
+  /** `alone`: usually there is one, which messages then do not count. */
+  | { readonly blocks: Schema; readonly alone?: boolean }
+  | { readonly mapOf: Schema };
+
+/** snake_case key → type. */
+export type Schema = { readonly [key: string]: Spec };
+
+type RawOf<P> = P extends 'string'
+  ? string
+  : P extends 'bool'
+    ? boolean
+    : P extends 'int' | 'float'
+      ? number
+      : P extends 'strings'
+        ? readonly string[]
+        : P extends 'map'
+          ? Readonly<Record<string, string>>
+          : P extends 'multimap'
+            ? Readonly<Record<string, readonly string[]>>
+            : P extends 'freeform'
+              ? Readonly<Record<string, unknown>>
+              : P extends 'freeforms'
+                ? readonly Readonly<Record<string, unknown>>[]
+                : P extends { readonly block: infer B extends Schema }
+                  ? Raw<B>
+                  : P extends { readonly blocks: infer B extends Schema }
+                    ? readonly Raw<B>[]
+                    : P extends { readonly mapOf: infer B extends Schema }
+                      ? Readonly<Record<string, Raw<B>>>
+                      : unknown;
+
+/** Settings as written, by the table's keys. */
+export type Raw<S extends Schema> = { readonly [K in keyof S]?: RawOf<S[K]> };
+
+/** Wrong configuration. The message is complete, with file or setting, and may have several lines. */
+export class ConfigError extends Error {
+  /** The setting it is about, as a path like `ports.http` or `services[2]`: its place can be added. */
+  readonly key: string | undefined;
+
+  constructor(message: string, key?: string) {
+    super(message);
+    this.name = 'ConfigError';
+    this.key = key;
+  }
+}
+
+/** Says what is allowed but should be known; `key` as in {@link ConfigError}. */
+export type Warn = (text: string, key?: string) => void;
+
+/**
+ * Lays settings over each other by the table, the last on top: scalars replace, lists append, maps merge by key, blocks
+ * field by field (whole ones replace).
+ */
+export function merge<const S extends Schema>(schema: S, layers: readonly Raw<S>[], origins?: Origins): Raw<S> {
+  return mergeBlocks(schema, layers, origins) as Raw<S>;
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+function mergeBlocks(schema: Schema, layers: readonly Fields[], origins?: Origins): Fields {
+  const given = new Map<string, unknown[]>();
+  const result: Record<string, unknown> = {};
+  for (const layer of layers) {
+    for (const [key, value] of Object.entries(layer)) {
+      if (value === undefined) continue;
+      const values = given.get(key);
+      if (values === undefined) given.set(key, [value]);
+      else values.push(value);
+      origins?.carry(layer, key, result);
+    }
+  }
+  for (const [key, values] of given) result[key] = mergeValues(schema[key]!, values, origins);
+  return result;
+}
+
+/** What all values of one setting say together; at least one is given. */
+export function mergeValues(spec: Spec, values: readonly unknown[], origins?: Origins): unknown {
+  if (values.length === 1) return values[0];
+  if (spec === 'strings' || spec === 'freeforms' || (typeof spec === 'object' && 'blocks' in spec)) {
+    const result: unknown[] = [];
+    for (const list of values as readonly (readonly unknown[])[]) {
+      for (let i = 0; i < list.length; i++) {
+        origins?.carry(list, i, result, result.length);
+        result.push(list[i]);
+      }
+    }
+    return result;
+  }
+  if (spec === 'map' || spec === 'multimap' || spec === 'freeform' || (typeof spec === 'object' && 'mapOf' in spec)) {
+    const maps = values as readonly Fields[];
+    const result = Object.fromEntries(maps.flatMap((map) => Object.entries(map)));
+    for (const map of maps) for (const key of Object.keys(map)) origins?.carry(map, key, result);
+    return result;
+  }
+  if (typeof spec === 'object' && 'block' in spec && spec.whole !== true) {
+    return mergeBlocks(spec.block, values as readonly Fields[], origins);
+  }
+  return values.at(-1);
+}

@@ -1,0 +1,171 @@
+/**
+ * What a valid configuration may ask for and this version does not do: said once at the start, never passed over. A
+ * test holds that every key of the table of keys does something or stands here.
+ */
+import { idleCaSettings } from '../ca-settings.ts';
+import { defaults, type FilledConfig } from './defaults.ts';
+import type { RawConfig } from './keys.ts';
+import type { Warn } from './schema.ts';
+
+type Reason = string | ((value: unknown, c: FilledConfig) => string | undefined);
+
+const unless =
+  (fulfilled: (value: unknown) => boolean, reason = ''): Reason =>
+  (value) =>
+    fulfilled(value) ? undefined : reason;
+const off = (value: unknown): boolean => value === false || value === '' || value === 0 || value === -1;
+
+/** Key → what to do instead, or "". A setting that has its default value asks for nothing. */
+const reasons: Readonly<Record<string, Reason>> = {
+  // This agent never does what these switch off.
+  disable_update_check: unless(() => true),
+  disable_anonymous_signature: unless(() => true),
+
+  advertise_addr_wan_ipv6: 'set advertise_addr_wan',
+  'unix_sockets.user': 'only unix_sockets.mode',
+  'unix_sockets.group': 'only unix_sockets.mode',
+  'ports.expose_min_port': '',
+  'ports.expose_max_port': '',
+  'ports.proxy_min_port': '',
+  'ports.proxy_max_port': '',
+  server_name: '',
+  primary_gateways: unless((value) => (value as readonly string[]).length === 0),
+  primary_gateways_interval: '',
+  protocol: '',
+  raft_protocol: 'it is 3',
+  enable_central_service_config: unless(off),
+  auto_config: unless(
+    (value) => (value as RawConfig['auto_config'])?.enabled !== true,
+    'give tokens, key and certificates in the configuration, or set auto_encrypt',
+  ),
+  'connect.ca_provider': unless(
+    (value) => value === '' || value === 'consul',
+    "the mesh has this version's own authority",
+  ),
+  'connect.ca_config': (_, c) => {
+    const idle = idleCaSettings(c);
+    return idle.length === 0 ? undefined : `there is no ${idle.join(', ')}`;
+  },
+  'connect.enable_mesh_gateway_wan_federation': unless(off, 'servers refuse it: name others in retry_join_wan'),
+  enable_syslog: unless(off, 'take the log from stdout, or name a log_file'),
+  syslog_facility: '',
+  ...Object.fromEntries(
+    [
+      'api_app',
+      'api_token',
+      'api_url',
+      'broker_id',
+      'broker_select_tag',
+      'check_display_name',
+      'check_force_metric_activation',
+      'check_id',
+      'check_instance_id',
+      'check_search_tag',
+      'check_tags',
+      'submission_interval',
+      'submission_url',
+    ].map((key) => [`telemetry.circonus_${key}`, 'figures go to statsd, statsite, DogStatsD or Prometheus']),
+  ),
+
+  // Internal to the peer, where they are overwritten as well.
+  ae_interval: '',
+  check_reap_interval: '',
+  check_deregister_interval_min: '',
+  sync_coordinate_interval_min: '',
+  sync_coordinate_rate_target: '',
+  segment_limit: '',
+  segment_name_limit: '',
+  consul: '',
+  revision: '',
+  version: '',
+  version_prerelease: '',
+  version_metadata: '',
+  build_date: '',
+  acl_disabled_ttl: '',
+  snapshot_agent: 'call "snapshot save" from a timer',
+
+  // Of newer versions.
+  ui_config: unless((value) => Object.keys(value as object).length === 0, 'only enabled, dir and content_path'),
+  'ports.grpc_tls': unless(off, 'ports.grpc is the listener, without TLS'),
+  'addresses.grpc_tls': 'addresses.grpc is the listener, without TLS',
+  'performance.grpc_keepalive_interval': '',
+  'performance.grpc_keepalive_timeout': '',
+  'http_config.max_header_bytes': '',
+  'limits.request_limits': '',
+  'limits.rpc_client_timeout': '',
+  'dns_config.recursor_strategy': unless(
+    (value) => value === '' || value === 'sequential',
+    'recursors are asked in their order',
+  ),
+  'telemetry.disable_compat_1.9': '',
+  'telemetry.disable_compat_19': '',
+  'telemetry.disable_per_tenancy_usage_metrics': '',
+  'telemetry.enable_host_metrics': unless(off),
+  'telemetry.retry_failed_connection': '',
+  ...Object.fromEntries(
+    ['defaults', 'internal_rpc', 'https', 'grpc'].map((listener) => [
+      `tls.${listener}.use_auto_cert`,
+      unless(off, 'set auto_encrypt'),
+    ]),
+  ),
+  'tls.https.verify_outgoing': unless(off),
+  'tls.https.verify_server_hostname': unless(off),
+  'tls.grpc.verify_outgoing': unless(off),
+  'tls.grpc.verify_server_hostname': unless(off),
+  advertise_reconnect_timeout: 'set reconnect_timeout on the others',
+  auto_reload_config: unless(off, 'type "portolan reload", or send SIGHUP'),
+  cloud: '',
+  disable_kv_key_validation: unless((value) => value === true, 'keys may have any characters'),
+  experiments: '',
+  license_path: 'no licence is needed',
+  locality: 'set it on services',
+  log_sublevels: 'log_level holds for all parts',
+  peering: unless((value) => (value as RawConfig['peering'])?.enabled === false),
+  raft_logstore: '',
+  raft_prevote_disabled: '',
+  reporting: 'nothing is reported',
+  rpc: unless((value) => (value as RawConfig['rpc'])?.enable_streaming === false),
+  server_rejoin_age_max: '',
+  use_streaming_backend: unless(off),
+  xds: '',
+};
+
+/** Something that nobody sets by default, to ask what is said of a key. */
+const anyValues: readonly unknown[] = ['zz', { enabled: true }];
+
+/** Keys and blocks that do nothing when they ask for something, with what to do instead or "": for the manual. */
+export function idleKeys(): ReadonlyMap<string, string> {
+  const server = { ...defaults, server: true } as unknown as FilledConfig;
+  const said = (reason: Reason): string | undefined =>
+    typeof reason === 'string'
+      ? reason
+      : anyValues.map((value) => reason(value, server)).find((text) => text !== undefined);
+  return new Map(
+    Object.entries(reasons).flatMap(([key, reason]) => {
+      const text = said(reason);
+      return text === undefined ? [] : [[key, text] as const];
+    }),
+  );
+}
+
+function at(holder: unknown, path: string): unknown {
+  if (typeof holder !== 'object' || holder === null) return undefined;
+  // One key has a dot of its own.
+  const [first = '', ...rest] = Object.hasOwn(holder, path) ? [path] : path.split('.');
+  const value = (holder as Readonly<Record<string, unknown>>)[first];
+  return rest.length === 0 ? value : at(value, rest.join('.'));
+}
+
+/**
+ * Says one line for each setting without effect.
+ * @param given what flags and files say.
+ * @param c the same over the defaults.
+ */
+export function warnOfIdle(given: RawConfig, c: FilledConfig, warn: Warn): void {
+  for (const [key, reason] of Object.entries(reasons)) {
+    const value = at(given, key);
+    if (value === undefined || value === at(defaults, key)) continue;
+    const text = typeof reason === 'function' ? reason(value, c) : reason;
+    if (text !== undefined) warn(`no effect in this version: ${key}${text === '' ? '' : `: ${text}`}`, key);
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * One configuration file, text to settings: JSON, HCL 1 or YAML 1.2 by the ending of its name or `-config-format`.
+ * Errors name the file and the place in it.
+ */
+import {
+  GoJsonError,
+  HclError,
+  isJsonInHcl,
+  parsingHclOrJson,
+  parsingJsonFile,
+  parsingYamlFile,
+  TextPlaces,
+  YamlFileError,
+} from '../../codec/index.ts';
+import { decoding, type DecodeOptions } from '../schema/decode.ts';
+import { agentKeys, checkAliases, type RawConfig, serviceKeyNames } from '../schema/keys.ts';
+import { takeOver, wordOnKey } from '../schema/newer-keys.ts';
+import { ConfigError, merge } from '../schema/schema.ts';
+import { adviceOnHcl } from './hcl-hints.ts';
+import type { Origins } from './source-locations.ts';
+
+export const configFormats = ['json', 'hcl', 'yaml'] as const;
+export type ConfigFormat = (typeof configFormats)[number];
+
+/** A file that was read, in the order in which it was named. */
+export interface ConfigFile {
+  readonly path: string;
+  readonly text: string;
+}
+
+/** Format by the name's ending; undefined for files a directory may hold beside the configuration. */
+export function configFormatOf(path: string): ConfigFormat | undefined {
+  const ending = /\.([^./]+)$/.exec(path)?.[1]?.toLowerCase();
+  if (ending === 'yml') return 'yaml';
+  return configFormats.find((format) => format === ending);
+}
+
+/**
+ * The work of reading one, in turns for each definition.
+ * @param origins told where each setting was written.
+ * @param warn told of keys whose first value is lost.
+ * @throws ConfigError
+ */
+export function* parsingConfigFile(
+  { path, text }: ConfigFile,
+  format: ConfigFormat,
+  origins: Origins,
+  warn: (text: string) => void,
+): Generator<void, RawConfig> {
+  if (text.trim() === '') {
+    warn(`${path} is empty`);
+    return {};
+  }
+  const places = new TextPlaces();
+  const values = yield* parsing(path, text, format, places);
+  for (const { key, first, last } of places.repeated) {
+    warn(`${path}: ${key} is set in line ${first.line} and again in line ${last.line}: the last one counts`);
+  }
+  const options: DecodeOptions = {
+    path,
+    places,
+    hasLines: text.trim().includes('\n'),
+    checkAliases,
+    // HCL that opens with a brace is JSON, as in HCL 1's own parser: `-hcl '{"datacenter": "dc2"}'`.
+    format: format === 'hcl' && isJsonInHcl(text) ? 'json' : format,
+    origins,
+    wordOn,
+  };
+  // Several documents of YAML say together what as many files would.
+  const documents: RawConfig[] = [];
+  for (const value of values) documents.push(takeOver(yield* decoding(agentKeys, value, options), origins));
+  const settings = merge(agentKeys, documents, origins);
+  const { service = [], check = [] } = settings;
+  if (service.length === 0 && check.length === 0) return settings;
+  const others = origins.without(settings, 'service', 'check');
+  return merge(agentKeys, [others, { services: service, checks: check }], origins);
+}
+
+function* parsing(
+  path: string,
+  text: string,
+  format: ConfigFormat,
+  places: TextPlaces,
+): Generator<void, readonly unknown[]> {
+  try {
+    switch (format) {
+      case 'json':
+        return [settingsOf(path, yield* parsingJsonFile(text, { places }))];
+      case 'hcl':
+        return [yield* parsingHclOrJson(text, { places })];
+      case 'yaml':
+        return (yield* parsingYamlFile(text, places)).map((value) => settingsOf(path, value));
+    }
+  } catch (error) {
+    if (error instanceof HclError) {
+      throw new ConfigError(`failed to parse ${path}: ${error.message}${adviceOnHcl(text, error)}`);
+    }
+    if (error instanceof GoJsonError || error instanceof YamlFileError) {
+      const advice = error.message.endsWith('after top-level value')
+        ? '. All settings belong into one { … }'
+        : format === 'json' && /^\s*\w+\s*[={]/.test(text)
+          ? '. This looks like HCL: name the file .hcl'
+          : '';
+      const place = `(line ${error.line}, column ${error.column})`;
+      throw new ConfigError(`failed to parse ${path}: ${error.message} ${place}${advice}`);
+    }
+    throw error;
+  }
+}
+
+function settingsOf(path: string, value: unknown): unknown {
+  if (Array.isArray(value)) throw new ConfigError(`failed to parse ${path}: settings must be an object, got a list`);
+  return value ?? {};
+}
+
+/** Definitions that were made for the HTTP API are the likeliest reason for a name at the top. */
+function wordOn(path: string, isNamed: boolean): string | undefined {
+  if (!path.includes('.') && isNamed) {
+    if (path.toLowerCase() === 'name') {
+      return 'this is what the HTTP API takes. Put it into a service: {"service": {"name": …}}, with keys like enable_tag_override';
+    }
+    if (serviceKeyNames.has(path.toLowerCase())) return '';
+  }
+  return wordOnKey(path);
+}

@@ -1,0 +1,54 @@
+/** What a person who typed something else most likely meant. */
+import type { Schema } from '../schema/schema.ts';
+
+/** The known key that `key` is close to. */
+export function likelyKey(schema: Schema, key: string): string | undefined {
+  const lower = key.toLowerCase().replaceAll('-', '_');
+  const squeezed = lower.replaceAll('_', '');
+  let best: { key: string; distance: number } | undefined;
+  for (const candidate of Object.keys(schema)) {
+    const distance = squeezed === candidate.replaceAll('_', '') ? 0 : editDistance(lower, candidate);
+    if (distance <= Math.max(1, Math.floor(candidate.length / 4)) && distance < (best?.distance ?? Infinity)) {
+      best = { key: candidate, distance };
+    }
+  }
+  return best?.key;
+}
+
+/** Settings whose text is a duration. */
+const duration = /interval|timeout|ttl|_time$|stale|_age$|_after$|window|resync|threshold|duration|keep_critical/;
+
+/** What to write where a value of another type stands. */
+export function remedyFor(type: string, value: unknown, path: string): string | undefined {
+  if (type === 'string' && typeof value === 'number') {
+    return duration.test(path.slice(path.lastIndexOf('.') + 1))
+      ? `write it with its unit: "${value}s"`
+      : `put it in quotes: "${value}"`;
+  }
+  if (type === 'string' && typeof value === 'boolean') return `put it in quotes: "${value}"`;
+  if (type === 'strings' && (typeof value === 'string' || typeof value === 'number')) {
+    return `write a list: [${JSON.stringify(String(value))}]`;
+  }
+  if (typeof value !== 'string') return undefined;
+  if (type === 'bool' && /^(?:true|false)$/i.test(value)) return `remove the quotes: ${value.toLowerCase()}`;
+  if (type === 'bool') return 'write true or false, without quotes';
+  if ((type === 'int' || type === 'float64') && /^\s*-?\d+(?:\.\d+)?\s*$/.test(value)) {
+    return `remove the quotes: ${value.trim()}`;
+  }
+  return undefined;
+}
+
+/** Levenshtein distance; keys longer than any known one are cut, they are not near anyway. */
+function editDistance(a: string, b: string): number {
+  const from = a.slice(0, 64);
+  let row = Array.from({ length: b.length + 1 }, (_, i) => i);
+  for (let i = 1; i <= from.length; i++) {
+    const next = [i];
+    for (let j = 1; j <= b.length; j++) {
+      const substituted = row[j - 1]! + Number(from[i - 1] !== b[j - 1]);
+      next.push(Math.min(substituted, row[j]! + 1, next[j - 1]! + 1));
+    }
+    row = next;
+  }
+  return row[b.length]!;
+}

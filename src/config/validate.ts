@@ -1,0 +1,214 @@
+/** What must hold of a configuration as a whole, and what is allowed but risky. */
+import { hostPort } from '../lib/index.ts';
+import { ipFamily, isAnyAddress, nodeNameDnsProblem } from '../model/index.ts';
+import type { TemplateHost } from './address-templates.ts';
+import type { Config } from './config.ts';
+import type { Problems } from './conversions.ts';
+import type { FilledConfig } from './schema/defaults.ts';
+import { ConfigError, type Warn } from './schema/schema.ts';
+
+/** What the configuration needs to know about the machine. */
+export interface ConfigHost extends TemplateHost {
+  readonly hostname: string;
+  /** Most open files of the process; checked against `limits.http_max_conns_per_client` when given. */
+  readonly fileDescriptorMax?: number;
+  /** Whether a path exists and is no directory; for `data_dir`. */
+  readonly isOtherThanDirectory?: (path: string) => boolean;
+}
+
+/** File descriptors an agent needs besides its HTTP connections. */
+const fileDescriptorsReserved = 20;
+const caProviders = ['', 'consul', 'vault', 'aws-pca'];
+const tlsVersions = ['tls10', 'tls11', 'tls12', 'tls13'];
+const cipherSuites = new Set(
+  [
+    'TLS_RSA_WITH_RC4_128_SHA TLS_RSA_WITH_3DES_EDE_CBC_SHA TLS_RSA_WITH_AES_128_CBC_SHA TLS_RSA_WITH_AES_256_CBC_SHA',
+    'TLS_RSA_WITH_AES_128_CBC_SHA256 TLS_RSA_WITH_AES_128_GCM_SHA256 TLS_RSA_WITH_AES_256_GCM_SHA384',
+    'TLS_ECDHE_ECDSA_WITH_RC4_128_SHA TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA',
+    'TLS_ECDHE_RSA_WITH_RC4_128_SHA TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA',
+    'TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256 TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256',
+    'TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256 TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384',
+    'TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384 TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305 TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305',
+  ].flatMap((line) => line.split(' ')),
+);
+
+export function requireSoundLimits(c: FilledConfig, devMode: boolean, host: ConfigHost): void {
+  const { server } = c;
+  // One expected server is the same as bootstrap.
+  const bootstrap = c.bootstrap || c.bootstrap_expect === 1;
+  const expect = c.bootstrap_expect === 1 ? 0 : c.bootstrap_expect;
+  const refuse = (text: string, key: string): never => {
+    throw new ConfigError(text, key);
+  };
+  if (bootstrap && !server) refuse("'bootstrap = true' requires 'server = true'", 'bootstrap');
+  if (expect < 0)
+    refuse(`bootstrap_expect cannot be ${expect}. Must be greater than or equal to zero`, 'bootstrap_expect');
+  if (expect > 0 && !server) refuse("'bootstrap_expect > 0' requires 'server = true'", 'bootstrap_expect');
+  if (expect > 0 && devMode) refuse("'bootstrap_expect > 0' not allowed in dev mode", 'bootstrap_expect');
+  if (expect > 0 && bootstrap)
+    refuse("'bootstrap_expect > 0' and 'bootstrap = true' are mutually exclusive", 'bootstrap_expect');
+  for (const key of ['udp_answer_limit', 'a_record_limit'] as const) {
+    const value = c.dns_config[key];
+    if (value < 0) {
+      refuse(`dns_config.${key} cannot be ${value}. Must be greater than or equal to zero`, `dns_config.${key}`);
+    }
+  }
+  const multiplier = c.performance.raft_multiplier;
+  if (multiplier < 1 || multiplier > 10) {
+    refuse(
+      `performance.raft_multiplier cannot be ${multiplier}. Must be between 1 and 10`,
+      'performance.raft_multiplier',
+    );
+  }
+  if (c.check_output_max_size < 1) {
+    refuse(
+      'check_output_max_size must be positive, to discard check output use the discard_check_output flag',
+      'check_output_max_size',
+    );
+  }
+  const connections = c.limits.http_max_conns_per_client;
+  const needed = connections + fileDescriptorsReserved;
+  if (host.fileDescriptorMax !== undefined && needed > host.fileDescriptorMax) {
+    refuse(
+      `system allows a max of ${host.fileDescriptorMax} file descriptors, ` +
+        `but limits.http_max_conns_per_client: ${connections} needs at least ${needed}`,
+      'limits.http_max_conns_per_client',
+    );
+  }
+}
+
+export function requireSoundAddresses(
+  addresses: Config['addresses'],
+  ports: Config['ports'],
+  recursors: readonly string[],
+): void {
+  const { advertise, advertiseWan } = addresses;
+  if (advertise !== null && isAnyAddress(advertise)) {
+    throw new ConfigError('Advertise address cannot be 0.0.0.0, :: or [::]', 'advertise_addr');
+  }
+  if (advertiseWan !== null && isAnyAddress(advertiseWan)) {
+    throw new ConfigError('Advertise WAN address cannot be 0.0.0.0, :: or [::]', 'advertise_addr_wan');
+  }
+  for (const [key, address, family] of [
+    ['advertise_addr_ipv4', addresses.advertiseIpv4, 4],
+    ['advertise_addr_ipv6', addresses.advertiseIpv6, 6],
+    ['advertise_addr_wan_ipv4', addresses.advertiseWanIpv4, 4],
+    ['advertise_addr_wan_ipv6', addresses.advertiseWanIpv6, 6],
+  ] as const) {
+    if (address !== null && ipFamily(address) !== family)
+      throw new ConfigError(`${key} must be an ipv${family} address`, key);
+  }
+  if (addresses.dns.some((address) => address.startsWith('unix://'))) {
+    throw new ConfigError('DNS address cannot be a unix socket', 'addresses.dns');
+  }
+  for (const recursor of recursors) {
+    if (recursor.startsWith('unix://')) {
+      throw new ConfigError(`DNS Recursors cannot be unix sockets: ${recursor}`, 'recursors');
+    }
+    if (isAnyAddress(recursor))
+      throw new ConfigError('DNS recursor address cannot be 0.0.0.0, :: or [::]', 'recursors');
+  }
+  const taken = new Map<string, string>();
+  const claim = (name: string, hosts: readonly string[], port: number): void => {
+    if (port < 0) return;
+    for (const host of hosts) {
+      const address = host.startsWith('unix://') ? host : hostPort(host, port);
+      const owner = taken.get(address);
+      if (owner !== undefined) {
+        throw new ConfigError(
+          `${name} address ${address} already configured for ${owner}`,
+          `ports.${name.toLowerCase()}`,
+        );
+      }
+      taken.set(address, name);
+    }
+  };
+  claim('DNS', addresses.dns, ports.dns);
+  claim('HTTP', addresses.http, ports.http);
+  claim('HTTPS', addresses.https, ports.https);
+  claim('gRPC', addresses.grpc, ports.grpc);
+}
+
+export function requireSoundNames(c: FilledConfig, datacenter: string): void {
+  const alt = (c.alt_domain ?? '').toLowerCase();
+  const reserved = ['service', 'connect', 'node', 'query', 'addr', datacenter];
+  if (alt !== '' && reserved.some((label) => alt === label || alt.startsWith(`${label}.`))) {
+    throw new ConfigError(`alt_domain cannot start with {${reserved.join(',')}}`, 'alt_domain');
+  }
+  const provider = c.connect?.ca_provider ?? '';
+  if (!caProviders.includes(provider)) {
+    throw new ConfigError(`${provider} is not a valid CA provider`, 'connect.ca_provider');
+  }
+  if (!tlsVersions.includes(c.tls_min_version)) {
+    throw new ConfigError(
+      `tls_min_version: value ${c.tls_min_version} not supported, please specify one of [${tlsVersions.join(',')}]`,
+      'tls_min_version',
+    );
+  }
+}
+
+/** A server that waits for gateways would never see another datacenter, which is not noticed before it is needed. */
+export function refuseGatewayFederation({ server, connect }: FilledConfig): void {
+  if (!server || connect?.enable_mesh_gateway_wan_federation !== true) return;
+  throw new ConfigError(
+    'connect.enable_mesh_gateway_wan_federation: servers reach those of other datacenters directly here, not through mesh ' +
+      'gateways. Leave it out, let TCP port 8300 and TCP and UDP port 8302 through between the servers, and name theirs in ' +
+      'retry_join_wan',
+    'connect.enable_mesh_gateway_wan_federation',
+  );
+}
+
+/** Go's strict base64; the length of the key is checked when it is used. */
+export function requireBase64(key: string): void {
+  const bad = /[^A-Za-z0-9+/]/.exec(key.replace(/={0,2}$/, ''))?.index ?? (key.length % 4 === 0 ? -1 : key.length);
+  if (bad >= 0) throw new ConfigError(`encrypt has invalid key: illegal base64 data at input byte ${bad}`, 'encrypt');
+}
+
+export function warnOfRisks(c: FilledConfig, nodeName: string, warn: Warn): void {
+  const problem = nodeNameDnsProblem(nodeName);
+  if (problem !== undefined) {
+    warn(`Node name ${JSON.stringify(nodeName)} will not be discoverable via DNS: ${problem}`, 'node_name');
+  }
+  const expect = c.bootstrap_expect;
+  if (c.bootstrap) warn('bootstrap = true: do not enable unless necessary', 'bootstrap');
+  if (expect === 1) warn('BootstrapExpect is set to 1; this is the same as Bootstrap mode.', 'bootstrap_expect');
+  if (expect > 1) warn(`bootstrap_expect > 0: expecting ${expect} servers`, 'bootstrap_expect');
+  if (expect > 1 && expect % 2 === 0) {
+    warn(
+      expect === 2
+        ? 'bootstrap_expect = 2: A cluster with 2 servers will provide no failure tolerance. Use 3 or 5'
+        : 'bootstrap_expect is even number: A cluster with an even number of servers does not achieve optimum fault tolerance. Use one more or one less',
+      'bootstrap_expect',
+    );
+  }
+  const guarded = c.acl.enabled === true || (c.http_config.allow_write_http_from ?? []).length > 0;
+  if (c.enable_script_checks && !guarded) {
+    warn(
+      'using enable-script-checks without ACLs and without allow_write_http_from is DANGEROUS, ' +
+        'use enable-local-script-checks instead',
+      'enable_script_checks',
+    );
+  }
+  const { agent_master: recovery = '', default: usual, master } = c.acl.tokens ?? {};
+  if (recovery !== '' && (recovery === master || recovery === usual)) {
+    warn(
+      `acl.tokens.agent_master is the same token as acl.tokens.${recovery === master ? 'master' : 'default'}. At this agent it ` +
+        'may then only read nodes and manage the agent, and not register services. Give it a value of its own',
+      'acl.tokens.agent_master',
+    );
+  }
+}
+
+export function cipherSuitesOf(text: string, problems: Problems): string[] {
+  const suites = text
+    .split(',')
+    .map((suite) => suite.trim())
+    .filter((suite) => suite !== '');
+  const unknown = suites.find((suite) => !cipherSuites.has(suite));
+  if (unknown !== undefined) {
+    problems.add(`tls_cipher_suites: invalid tls cipher suites: unsupported cipher ${JSON.stringify(unknown)}`, {
+      key: 'tls_cipher_suites',
+    });
+  }
+  return suites;
+}

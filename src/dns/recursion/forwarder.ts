@@ -1,0 +1,99 @@
+/**
+ * What the upstream resolvers are asked for: whole queries that are not ours, and addresses of host names that our
+ * records point at. The two differ in which answer counts: a forwarded query goes on to the next resolver until one
+ * says NOERROR or NXDOMAIN, a host name takes the first answer of any kind.
+ */
+import { formatGoDurationMs } from '../../codec/index.ts';
+import type { Clock, Logger, Random } from '../../interfaces/index.ts';
+import type { DnsOptions } from '../options.ts';
+import { headerBytes, type Query, type ResourceRecord, responseCode } from '../wire/message.ts';
+import type { Name } from '../wire/name.ts';
+import type { Transport } from '../wire/truncate.ts';
+import { answersOf, forwarded, questionFor } from './recursor-message.ts';
+import type { Recursor, RecursorClient } from './recursor.ts';
+
+export interface ForwarderDependencies {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly recursorClient: RecursorClient;
+}
+
+export class Forwarder {
+  readonly #clock: Clock;
+  readonly #random: Random;
+  readonly #logger: Logger;
+  readonly #client: RecursorClient;
+  readonly #recursors: readonly Recursor[];
+  readonly #timeoutMs: number;
+  readonly #compress: boolean;
+
+  constructor(dependencies: ForwarderDependencies, options: DnsOptions, recursors: readonly Recursor[]) {
+    this.#clock = dependencies.clock;
+    this.#random = dependencies.random;
+    this.#logger = dependencies.logger;
+    this.#client = dependencies.recursorClient;
+    this.#recursors = recursors;
+    this.#timeoutMs = options.recursorTimeoutMs;
+    this.#compress = !options.disableCompression;
+  }
+
+  /** Whether there is anybody to ask. */
+  get available(): boolean {
+    return this.#recursors.length > 0;
+  }
+
+  /** The first usable answer to the query, as it is; null when nobody has one. */
+  async forward(query: Query, transport: Transport): Promise<Buffer | null> {
+    const question = query.name.text;
+    const outgoing = { packet: query.packet, questionEnd: headerBytes + query.name.wire.length + 4 };
+    for (const recursor of this.#recursors) {
+      const askedMs = this.#clock.monotonicMs();
+      try {
+        const message = await this.#client.exchange(recursor, outgoing, transport, this.#timeoutMs);
+        const code = message[3]! & 0xf;
+        if (code !== responseCode.NOERROR && code !== responseCode.NXDOMAIN) {
+          this.#logger.debug('recurse failed for question', { question, recursor: recursor.text, rcode: code });
+          continue;
+        }
+        const reply = forwarded(message, query, this.#compress);
+        const rtt = formatGoDurationMs(this.#clock.monotonicMs() - askedMs);
+        this.#logger.debug('recurse succeeded for question', { question, rtt, recursor: recursor.text });
+        return reply;
+      } catch (error) {
+        this.#logger.error('recurse failed', { error: messageOf(error) });
+      }
+    }
+    return null;
+  }
+
+  /** Records that a host name outside our zone leads to. */
+  async resolve(name: Name, type: 'A' | 'AAAA'): Promise<readonly ResourceRecord[]> {
+    if (!this.available) return [];
+    const [high, low] = this.#random.bytes(2) as Uint8Array & [number, number];
+    const query = questionFor(name, type, (high << 8) | low);
+    if (query === null) {
+      this.#logger.error('recursors cannot be asked for a name with a dot inside a label', { name: name.text });
+      return [];
+    }
+    for (const recursor of this.#recursors) {
+      const askedMs = this.#clock.monotonicMs();
+      try {
+        const message = await this.#client.exchange(recursor, query, 'udp', this.#timeoutMs);
+        const records = answersOf(message);
+        const rtt = formatGoDurationMs(this.#clock.monotonicMs() - askedMs);
+        this.#logger.debug('cname recurse RTT for name', { name: name.text, rtt });
+        return records;
+      } catch (error) {
+        this.#logger.error('cname recurse failed for name', { name: name.text, error: messageOf(error) });
+      }
+    }
+    this.#logger.error('all resolvers failed for name', { name: name.text });
+    return [];
+  }
+}
+
+/** Text of what was thrown. */
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

@@ -1,0 +1,121 @@
+/** The DNS front door: listeners, and the responder that the present options give. */
+import { isIPv4 } from 'node:net';
+import type { Clock, Logger, Metrics, Random } from '../interfaces/index.ts';
+import type { Validity } from '../lib/index.ts';
+import type { DnsOptions } from './options.ts';
+import { messageOf } from './recursion/forwarder.ts';
+import { type Recursor, RecursorClient, resolveRecursors } from './recursion/recursor.ts';
+import { Responder } from './responder.ts';
+import { listenTcp } from './transport/tcp-listener.ts';
+import { type Listener, type ListenerDependencies, listenUdp } from './transport/udp-listener.ts';
+import type { CatalogDependencies } from './zones/catalog.ts';
+
+export interface DnsAddress {
+  /** IP address. */
+  readonly host: string;
+  /** 0 takes a free port, the same for UDP and TCP. */
+  readonly port: number;
+}
+
+export interface DnsServerDependencies extends CatalogDependencies {
+  readonly options: DnsOptions;
+  /** How long replies may be given again; without it every one is made anew. */
+  readonly validity?: Pick<Validity, 'ofCluster'>;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Named `agent.dns`. */
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+}
+
+export interface DnsServer {
+  /**
+   * Resolves the recursors' host names, then listens on UDP and TCP at every address. Rejects, with nothing left
+   * open, when a recursor is invalid or an address cannot be bound.
+   * @returns the addresses with their real ports.
+   */
+  start(addresses: readonly DnsAddress[]): Promise<readonly DnsAddress[]>;
+  /** Closes all sockets; queries in progress get no answer. */
+  stop(): Promise<void>;
+  /**
+   * Resolves the recursors of new options and changes nothing yet. Rejects when a recursor is invalid.
+   * @returns a function that activates the options, except for `domain` and `altDomain`.
+   */
+  prepareReload(options: DnsOptions): Promise<() => void>;
+}
+
+export function createDnsServer(dependencies: DnsServerDependencies): DnsServer {
+  const { clock, logger, metrics } = dependencies;
+  const recursorClient = new RecursorClient(clock);
+  let { options } = dependencies;
+  let responder = new Responder({ ...dependencies, recursorClient }, options, []);
+  let recursing: boolean | null = null;
+  let listeners: Listener[] = [];
+
+  const apply = (next: DnsOptions, recursors: readonly Recursor[]): void => {
+    options = next;
+    responder = new Responder({ ...dependencies, recursorClient }, next, recursors);
+    if (recursing !== recursors.length > 0) {
+      recursing = recursors.length > 0;
+      logger.debug(recursing ? 'recursor enabled' : 'recursor disabled');
+    }
+  };
+  const stop = async (): Promise<void> => {
+    const closing = listeners;
+    listeners = [];
+    recursorClient.close();
+    await Promise.all(closing.map((listener) => listener.close()));
+  };
+
+  return {
+    stop,
+    async start(addresses) {
+      apply(options, await resolveRecursors(options.recursors));
+      const forListeners: ListenerDependencies = {
+        clock,
+        logger,
+        metrics,
+        respond: (packet, transport, client) => responder.respond(packet, transport, client),
+        memory: () => responder,
+      };
+      const bound: DnsAddress[] = [];
+      try {
+        for (const { host, port } of addresses) {
+          const opened = await listen(host, port, forListeners);
+          listeners.push(...opened);
+          bound.push({ host, port: opened[0].port });
+          // `::` means IPv4 too, unless the list says which addresses of that.
+          if (host !== '::' || addresses.some((other) => isIPv4(other.host))) continue;
+          try {
+            listeners.push(...(await listen('0.0.0.0', opened[0].port, forListeners)));
+          } catch (error) {
+            logger.warn('DNS answers over IPv6 only', { error: messageOf(error) });
+          }
+        }
+      } catch (error) {
+        await stop();
+        throw error;
+      }
+      return bound;
+    },
+    async prepareReload(next) {
+      const recursors = await resolveRecursors(next.recursors);
+      return () => apply({ ...next, domain: options.domain, altDomain: options.altDomain }, recursors);
+    },
+  };
+}
+
+/** UDP and TCP at an address; leaves nothing open when one of them fails. */
+async function listen(
+  host: string,
+  port: number,
+  dependencies: ListenerDependencies,
+): Promise<readonly [Listener, Listener]> {
+  const tcp = await listenTcp(host, port, dependencies);
+  try {
+    return [tcp, await listenUdp(host, tcp.port, dependencies)];
+  } catch (error) {
+    await tcp.close();
+    throw error;
+  }
+}

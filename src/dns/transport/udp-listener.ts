@@ -1,0 +1,77 @@
+/** DNS over UDP: a datagram in, at most one datagram out, from the address that was asked. */
+import type { RemoteInfo } from 'node:dgram';
+import type { Clock, Logger, Metrics } from '../../interfaces/index.ts';
+import type { Transport } from '../wire/truncate.ts';
+import { openHostSockets } from './host-sockets.ts';
+import { type OnPacket, openUdpSocket, type ReplySender } from './udp-socket.ts';
+
+/** Queries waiting for an answer at the same time; more are dropped and counted, and clients ask again. */
+const queriesMax = 4096;
+
+/** Answers one packet; null sends nothing. Never rejects. */
+export type Respond = (packet: Buffer, transport: Transport, client: string) => Promise<Buffer | null>;
+
+/** Replies that need not be made. */
+export interface Memory {
+  /** The reply to a packet. */
+  remembered(packet: Buffer): Buffer | undefined;
+  /** Told of all that a turn has sent. */
+  countRemembered(replies: number, latencyMs: number): void;
+}
+
+export interface ListenerDependencies {
+  readonly respond: Respond;
+  readonly memory: () => Memory;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+}
+
+export interface Listener {
+  readonly host: string;
+  readonly port: number;
+  close(): Promise<void>;
+}
+
+/** Rejects when the address cannot be bound. */
+export async function listenUdp(host: string, port: number, dependencies: ListenerDependencies): Promise<Listener> {
+  const { respond, memory, clock, logger, metrics } = dependencies;
+  let waiting = 0;
+  /** Replies from memory that this turn of the event loop has: they leave together, which costs less. */
+  let ready: { readonly reply: Buffer; readonly to: RemoteInfo; readonly via: ReplySender }[] = [];
+  let readySinceMs = 0;
+  const sendReady = (): void => {
+    const sending = ready;
+    ready = [];
+    for (const { reply, to, via } of sending) via.send(reply, to);
+    memory().countRemembered(sending.length, (clock.monotonicMs() - readySinceMs) / sending.length);
+  };
+  const onPacket: OnPacket = (packet, from, via) => {
+    const reply = memory().remembered(packet);
+    if (reply !== undefined) {
+      if (ready.push({ reply, to: from, via }) === 1) {
+        readySinceMs = clock.monotonicMs();
+        setImmediate(sendReady);
+      }
+      return;
+    }
+    if (waiting >= queriesMax) {
+      metrics.count(['dns', 'udp_dropped']);
+      return;
+    }
+    waiting++;
+    void respond(packet, 'udp', `${from.address}:${from.port}`).then((reply) => {
+      waiting--;
+      if (reply !== null) via.send(reply, from);
+    });
+  };
+  const socket = isUnspecified(host)
+    ? await openHostSockets(host, port, { clock, logger, onPacket })
+    : await openUdpSocket(host, port, { shared: false, logger, onPacket });
+  return { host, port: socket.port, close: () => socket.close() };
+}
+
+/** Whether the address stands for all addresses of the host. */
+export function isUnspecified(host: string): boolean {
+  return host === '0.0.0.0' || host === '::';
+}

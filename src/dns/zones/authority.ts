@@ -1,0 +1,107 @@
+import type { Clock, Logger, Random } from '../../interfaces/index.ts';
+/** What our zone says of itself: its SOA record, its name servers, and that a name does not exist. */
+import type { CheckServiceNode } from '../../model/index.ts';
+import type { DnsOptions } from '../options.ts';
+import type { Domains } from '../parse-query-name.ts';
+import { messageOf } from '../recursion/forwarder.ts';
+import { type Answer, emptyAnswer } from '../response.ts';
+import { parseAddress } from '../wire/address.ts';
+import { recordType, type ResourceRecord } from '../wire/message.ts';
+import { type Name, parseName } from '../wire/name.ts';
+import { addressRecord, nsRecord, soaRecord } from '../wire/records.ts';
+import type { Catalog } from './catalog.ts';
+import { healthy } from './instances.ts';
+import { type LeaveOut, leavingOut, nameOrNull } from './omitted-records.ts';
+import { inRandomOrder } from './shuffle.ts';
+import { nodeAddress } from './translate.ts';
+
+/** Name servers named in one answer. */
+const nameServersMax = 3;
+/** What every datacenter has. */
+export const nameServerService = { service: 'consul', tag: '', connect: false, ingress: false } as const;
+/** Node names that may stand in an NS record. */
+const validNodeName = /^[A-Za-z0-9\\-]+$/;
+
+export interface AuthorityDependencies {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export class Authority {
+  readonly #clock: Clock;
+  readonly #random: Random;
+  readonly #logger: Logger;
+  readonly #options: DnsOptions;
+  readonly #catalog: Catalog;
+  readonly #domains: Domains;
+  readonly #leaveOut: LeaveOut;
+  readonly #primaryName: Name;
+  readonly #nodeTtl: number;
+  #soaOfSecond: { readonly unixSeconds: number; readonly record: ResourceRecord } | null = null;
+
+  constructor(
+    { clock, random, logger }: AuthorityDependencies,
+    options: DnsOptions,
+    catalog: Catalog,
+    domains: Domains,
+  ) {
+    this.#clock = clock;
+    this.#random = random;
+    this.#logger = logger;
+    this.#options = options;
+    this.#catalog = catalog;
+    this.#domains = domains;
+    this.#leaveOut = leavingOut(logger);
+    this.#primaryName = parseName(domains.primary);
+    this.#nodeTtl = Math.trunc(options.nodeTtlMs / 1000);
+  }
+
+  /** NS records and glue of up to three healthy servers, in random order. */
+  async nameServers(): Promise<{ readonly records: ResourceRecord[]; readonly glue: ResourceRecord[] }> {
+    const { datacenter } = this.#options;
+    const records: ResourceRecord[] = [];
+    const glue: ResourceRecord[] = [];
+    let found: readonly CheckServiceNode[];
+    try {
+      found = await this.#catalog.serviceInstances(datacenter, nameServerService);
+    } catch (error) {
+      this.#logger.error('rpc error', { error: messageOf(error) });
+      return { records, glue };
+    }
+    const usable = healthy(found, this.#options.onlyPassing);
+    if (usable.length === 0) this.#logger.warn('no servers found');
+    for (const { Node } of inRandomOrder(usable, this.#random)) {
+      if (!validNodeName.test(Node.Node)) {
+        this.#logger.warn('Skipping invalid node for NS records', { node: Node.Node });
+        continue;
+      }
+      const target = nameOrNull(
+        `${Node.Node}.node.${datacenter}.${this.#domains.primary}`.toLowerCase(),
+        this.#leaveOut,
+      );
+      if (target === null) continue;
+      records.push(nsRecord(this.#primaryName, this.#nodeTtl, target));
+      const address = parseAddress(nodeAddress(Node, false, recordType.ANY));
+      if (address !== null) glue.push(addressRecord(target, this.#nodeTtl, address));
+      if (records.length === nameServersMax) break;
+    }
+    return { records, glue };
+  }
+
+  notFound(code: number): Answer {
+    const answer = emptyAnswer(code);
+    answer.authority = [this.soa()];
+    return answer;
+  }
+
+  /** Changes once a second. */
+  soa(): ResourceRecord {
+    const unixSeconds = Math.floor(this.#clock.wallMs() / 1000);
+    if (this.#soaOfSecond?.unixSeconds !== unixSeconds) {
+      const record = soaRecord(this.#domains.primary, this.#options.soa, unixSeconds);
+      this.#soaOfSecond = { unixSeconds, record };
+    }
+    return this.#soaOfSecond.record;
+  }
+}

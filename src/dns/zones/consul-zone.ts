@@ -1,0 +1,416 @@
+/** Answers names of our domain: nodes, services, prepared queries, addresses, and the host names they lead to. */
+import { parseGoDurationMs } from '../../codec/index.ts';
+import type { Clock, Logger, Random } from '../../interfaces/index.ts';
+import type { Node } from '../../model/index.ts';
+import { type DnsOptions, serviceTtlSeconds } from '../options.ts';
+import { type Domains, isApex, type Lookup, lookupLabels, lookupOf, zoneOf } from '../parse-query-name.ts';
+import { type Forwarder, messageOf } from '../recursion/forwarder.ts';
+import { type Answer, emptyAnswer, type MutableSections } from '../response.ts';
+import { addressToText, parseAddress } from '../wire/address.ts';
+import {
+  classIN,
+  type ClientSubnet,
+  type Query,
+  recordType,
+  type ResourceRecord,
+  responseCode,
+} from '../wire/message.ts';
+import { DnsFormatError, type Name, parseName } from '../wire/name.ts';
+import { addressRecord, cnameRecord, familyFits, isAddress, metaRecords } from '../wire/records.ts';
+import {
+  chainLength,
+  type LimitedQuestion,
+  limitSections,
+  recordsThatMatter,
+  type Transport,
+} from '../wire/truncate.ts';
+import { type Authority, nameServerService } from './authority.ts';
+import { type Catalog, isUnknownDatacenter, isUnknownQuery } from './catalog.ts';
+import { NamesBelow } from './empty-non-terminals.ts';
+import {
+  type HostName,
+  type Instance,
+  InstanceCache,
+  type InstanceSettings,
+  preparedType,
+  preparingInstances,
+} from './instances.ts';
+import { type LeaveOut, leavingOut, nameOrNull } from './omitted-records.ts';
+import { inRandomOrder } from './shuffle.ts';
+import { nodeAddress } from './translate.ts';
+
+/** Names of our own zone resolved below a CNAME, one inside the other. */
+const resolutionDepthMax = 3;
+/** Records of a resolved host name that go into an answer for a client without EDNS. */
+const resolvedRecordsMax = 5;
+/** Host names resolved for one SRV answer; further ones are named without their addresses. */
+const resolutionsMax = 64;
+
+/** A question, or a host name that an answer leads to. */
+interface Question extends LimitedQuestion {
+  /** What the client asked. */
+  readonly origin: Query;
+}
+
+export interface OwnZoneDependencies {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly catalog: Catalog;
+  readonly authority: Authority;
+  readonly forwarder: Forwarder;
+}
+
+export class OwnZone {
+  readonly #options: DnsOptions;
+  readonly #domains: Domains;
+  readonly #random: Random;
+  readonly #logger: Logger;
+  readonly #catalog: Catalog;
+  readonly #authority: Authority;
+  readonly #forwarder: Forwarder;
+  readonly #leaveOut: LeaveOut;
+  readonly #nodeTtl: number;
+  readonly #instances = new InstanceCache();
+  readonly #namesBelow: NamesBelow;
+  readonly #metaByNode = new WeakMap<Node, readonly ResourceRecord[]>();
+
+  constructor(dependencies: OwnZoneDependencies, options: DnsOptions, domains: Domains) {
+    this.#options = options;
+    this.#domains = domains;
+    this.#random = dependencies.random;
+    this.#logger = dependencies.logger;
+    this.#catalog = dependencies.catalog;
+    this.#authority = dependencies.authority;
+    this.#forwarder = dependencies.forwarder;
+    this.#leaveOut = leavingOut(dependencies.logger);
+    this.#namesBelow = new NamesBelow(dependencies.clock, dependencies.catalog);
+    this.#nodeTtl = Math.trunc(options.nodeTtlMs / 1000);
+  }
+
+  async answer(query: Query, labels: readonly string[], transport: Transport, client: string): Promise<Answer> {
+    const { name, type, class: klass, edns } = query;
+    if (type === recordType.AXFR) return emptyAnswer(responseCode.NOTIMP);
+    // Consul answers with the zone's own records at every name below it; no resolver takes them there.
+    const ofZone = type === recordType.SOA || type === recordType.NS;
+    if (ofZone && (edns === null || isApex(labels, this.#domains))) return await this.#aboutZone(query);
+    const question = { name, type, class: klass, edns, origin: query };
+    return await this.#lookUp(question, labels, transport, resolutionDepthMax, client);
+  }
+
+  async #aboutZone({ type, edns }: Query): Promise<Answer> {
+    const servers = await this.#authority.nameServers();
+    const answer = emptyAnswer(responseCode.NOERROR);
+    answer.additional = servers.glue;
+    if (type === recordType.SOA) {
+      answer.answer = [this.#authority.soa()];
+      answer.authority = servers.records;
+    } else answer.answer = servers.records;
+    // The alternative domain has the records of the primary one: a resolver wants them under the name it asked for.
+    if (edns !== null) answer.answer = answer.answer.map((record) => ({ ...record, owner: null }));
+    return answer;
+  }
+
+  /** Answers a name of our zone by what it asks for. */
+  async #lookUp(
+    question: Question,
+    labels: readonly string[],
+    transport: Transport,
+    depth: number,
+    client = '',
+  ): Promise<Answer> {
+    const lookup = lookupOf(labels, question.type, this.#domains);
+    try {
+      switch (lookup.kind) {
+        case 'node':
+          return this.#ofState(lookup, await this.#lookUpNode(question, lookup, depth));
+        case 'service':
+          return this.#ofState(lookup, await this.#lookUpService(question, lookup, transport, depth));
+        case 'query':
+          return await this.#lookUpQuery(question, lookup, transport, depth, client);
+        case 'address':
+          return this.#lookUpAddress(lookup);
+        case 'branch':
+          if (question.edns !== null) return await this.#lookUpBranch(lookup);
+          break;
+        case 'invalid':
+          break;
+      }
+      this.#logger.warn('QName invalid', { qname: question.name.text });
+      return this.#authority.notFound(responseCode.NXDOMAIN);
+    } catch (error) {
+      if (error instanceof DnsFormatError) throw error;
+      if (isUnknownDatacenter(error) || isUnknownQuery(error)) return this.#authority.notFound(responseCode.NXDOMAIN);
+      this.#logger.error('rpc error', { error: messageOf(error) });
+      return emptyAnswer(responseCode.SERVFAIL);
+    }
+  }
+
+  #ofState({ datacenter }: { readonly datacenter: string }, answer: Answer): Answer {
+    const isOwn = datacenter === '' || datacenter === this.#options.datacenter;
+    answer.isOfState = isOwn && answer.asksOthers !== true;
+    return answer;
+  }
+
+  async #lookUpNode(question: Question, lookup: Extract<Lookup, { kind: 'node' }>, depth: number): Promise<Answer> {
+    const { type } = question;
+    const answer = emptyAnswer(responseCode.NOERROR);
+    const wantsMeta = type === recordType.ANY || type === recordType.TXT;
+    // Consul says so without a look whether the node exists.
+    if (!wantsMeta && !isAddress(type) && question.edns === null) return answer;
+    const datacenter = lookup.datacenter || this.#options.datacenter;
+    const node = await this.#catalog.node(datacenter, lookup.node);
+    if (node === null) {
+      const isBranch = question.edns !== null && (await this.#namesBelow.ofNode(datacenter, lookup.node));
+      return isBranch ? answer : this.#authority.notFound(responseCode.NXDOMAIN);
+    }
+
+    if (type !== recordType.TXT) {
+      const text = nodeAddress(node, this.#wan(node.Datacenter || lookup.datacenter), type);
+      const address = parseAddress(text);
+      if (address === null) {
+        const target = nameOrNull(text, this.#leaveOut);
+        if (target !== null) {
+          answer.asksOthers = true;
+          const resolved = await this.#resolve(target, question, depth);
+          answer.answer.push(cnameRecord(null, this.#nodeTtl, target), ...resolved);
+        }
+      } else if (familyFits(type, address)) answer.answer.push(addressRecord(null, this.#nodeTtl, address));
+    }
+    // Metadata is a map: its order means nothing, and must not look as if it did.
+    if (wantsMeta || this.#options.nodeMetaTxt) {
+      const meta = inRandomOrder(this.#metaOf(node), this.#random);
+      (wantsMeta ? answer.answer : answer.additional).push(...meta);
+    }
+    return answer;
+  }
+
+  /** Built once: a node that changes is another object. */
+  #metaOf(node: Node): readonly ResourceRecord[] {
+    let records = this.#metaByNode.get(node);
+    if (records === undefined) {
+      records = metaRecords(null, this.#nodeTtl, node.Meta, this.#leaveOut);
+      this.#metaByNode.set(node, records);
+    }
+    return records;
+  }
+
+  async #lookUpService(
+    question: Question,
+    lookup: Extract<Lookup, { kind: 'service' }>,
+    transport: Transport,
+    depth: number,
+  ): Promise<Answer> {
+    const datacenter = lookup.datacenter || this.#options.datacenter;
+    const ttl = serviceTtlSeconds(this.#options.serviceTtlMs, lookup.service);
+    const found = await this.#catalog.serviceInstances(datacenter, lookup);
+    const settings = this.#instanceSettings(datacenter);
+    const drawn = this.#instances.draw(found, this.#options.onlyPassing, question.type, ttl, settings, this.#random);
+    if (drawn === null) {
+      const isBranch =
+        question.edns !== null && found.length === 0 && (await this.#namesBelow.ofService(datacenter, lookup));
+      return isBranch ? emptyAnswer(responseCode.NOERROR) : this.#authority.notFound(responseCode.NXDOMAIN);
+    }
+    return await this.#answerInstances(question, drawn, ttl, transport, depth);
+  }
+
+  /** A prepared query has filtered and sorted its result itself. */
+  async #lookUpQuery(
+    question: Question,
+    lookup: Extract<Lookup, { kind: 'query' }>,
+    transport: Transport,
+    depth: number,
+    client: string,
+  ): Promise<Answer> {
+    const subnet = question.edns?.clientSubnet;
+    const datacenter = lookup.datacenter || this.#options.datacenter;
+    let result: Awaited<ReturnType<Catalog['executeQuery']>>;
+    try {
+      result = await this.#catalog.executeQuery(datacenter, lookup.query, {
+        node: this.#options.nodeName,
+        datacenter: this.#options.datacenter,
+        clientIp: subnet ? subnetAddress(subnet) : hostOf(client),
+      });
+    } catch (error) {
+      const isBranch =
+        question.edns !== null && isUnknownQuery(error) && (await this.#namesBelow.ofQuery(datacenter, lookup.query));
+      if (isBranch) return emptyAnswer(responseCode.NOERROR);
+      throw error;
+    }
+    if (result.Nodes.length === 0) return this.#authority.notFound(responseCode.NXDOMAIN);
+    const { TTL } = result.DNS;
+    const ttl =
+      TTL === ''
+        ? serviceTtlSeconds(this.#options.serviceTtlMs, result.Service)
+        : Math.trunc(parseGoDurationMs(TTL) / 1000);
+    const settings = this.#instanceSettings(result.Datacenter);
+    const prepared = preparingInstances(result.Nodes, preparedType(question.type), ttl, settings);
+    const answer = await this.#answerInstances(question, prepared, ttl, transport, depth);
+    return { ...answer, dependsOnClient: true };
+  }
+
+  #instanceSettings(datacenter: string): InstanceSettings {
+    return {
+      datacenter,
+      domain: this.#domains.primary,
+      wan: this.#wan(datacenter),
+      nodeMetaTxt: this.#options.nodeMetaTxt,
+      onLeftOut: this.#leaveOut,
+    };
+  }
+
+  /** The answer that prepared instances give, in their order: built and limited. */
+  async #answerInstances(
+    question: Question,
+    prepared: Iterable<Instance>,
+    ttl: number,
+    transport: Transport,
+    depth: number,
+  ): Promise<Answer> {
+    const answer = emptyAnswer(responseCode.NOERROR);
+    // What lies beyond the first record too many is cut anyway.
+    const enough = recordsThatMatter(transport, question, this.#options.udpAnswerLimit);
+    if (question.type === recordType.SRV) await this.#collectSrv(question, prepared, ttl, depth, enough, answer);
+    else await this.#collectAddresses(question, prepared, ttl, depth, enough, answer);
+    const chain = chainLength(answer.answer);
+    const trimmed = limitSections(transport, question, answer, this.#options);
+    // A chain that lost its address says nothing: the client has to ask over TCP.
+    answer.truncated =
+      trimmed && (this.#options.enableTruncate || (chain > 1 && answer.answer.at(-1)?.type === recordType.CNAME));
+    if (answer.answer.length === 0 && !answer.truncated) answer.authority = [this.#authority.soa()];
+    return answer;
+  }
+
+  async #collectAddresses(
+    question: Question,
+    prepared: Iterable<Instance>,
+    ttl: number,
+    depth: number,
+    enough: number,
+    into: MutableSections,
+  ): Promise<void> {
+    const seen = new Set<string>();
+    let hostName: HostName | null = null;
+    let instances = 0;
+    for (const instance of prepared) {
+      const target = targetFor(instance, question.name);
+      if (target.kind === 'hostName') {
+        hostName ??= target;
+        continue;
+      }
+      if (target.answer.length === 0 || seen.has(target.key)) continue;
+      seen.add(target.key);
+      into.answer.push(...target.answer);
+      instances++;
+      if (instances === this.#options.aRecordLimit || into.answer.length >= enough) return;
+    }
+    if (into.answer.length > 0 || hostName === null) return;
+    into.asksOthers = true;
+    into.answer.push(hostName.first, ...(await this.#resolveForService(hostName.name, question, ttl, depth)));
+  }
+
+  async #collectSrv(
+    question: Question,
+    prepared: Iterable<Instance>,
+    ttl: number,
+    depth: number,
+    enough: number,
+    into: MutableSections,
+  ): Promise<void> {
+    const seen = new Set<string>();
+    let resolutions = 0;
+    for (const instance of prepared) {
+      if (seen.has(instance.srvKey)) continue;
+      seen.add(instance.srvKey);
+      const target = targetFor(instance, question.name);
+      if (target.kind === 'address') {
+        into.answer.push(...target.answer);
+        into.additional.push(...target.additional);
+      } else {
+        into.answer.push(target.first);
+        into.asksOthers = true;
+        if (resolutions++ < resolutionsMax) {
+          into.additional.push(...(await this.#resolveForService(target.name, question, ttl, depth)));
+        }
+      }
+      into.additional.push(...instance.meta);
+      if (into.answer.length >= enough) return;
+    }
+  }
+
+  /** It exists when its datacenter does. @throws CallError */
+  async #lookUpBranch({ datacenter }: Extract<Lookup, { kind: 'branch' }>): Promise<Answer> {
+    if (datacenter !== '' && datacenter !== this.#options.datacenter) {
+      await this.#catalog.serviceInstances(datacenter, nameServerService);
+    }
+    return emptyAnswer(responseCode.NOERROR);
+  }
+
+  #lookUpAddress({ owner, address }: Extract<Lookup, { kind: 'address' }>): Answer {
+    const answer = emptyAnswer(responseCode.NOERROR);
+    if (address !== null) answer.answer = [addressRecord(parseName(owner), this.#nodeTtl, address)];
+    return answer;
+  }
+
+  /** CNAME, A and AAAA records a host name leads to, as services answer them. */
+  async #resolveForService(name: Name, question: Question, ttl: number, depth: number): Promise<ResourceRecord[]> {
+    const resolved = await this.#resolve(name, question, depth);
+    const kept =
+      question.edns === null ? resolved.slice(0, Math.max(resolvedRecordsMax, chainLength(resolved))) : resolved;
+    return kept.map((record) => ({ ...record, ttl }));
+  }
+
+  /** @param question for which the host name was found */
+  async #resolve(name: Name, question: Question, depth: number): Promise<ResourceRecord[]> {
+    const labels = lookupLabels(name);
+    let found: readonly ResourceRecord[];
+    if (zoneOf(labels, this.#domains) === 'own') {
+      if (depth < 1) {
+        this.#logger.error("Infinite recursion detected for name, won't perform any CNAME resolution.", {
+          name: name.text,
+        });
+        return [];
+      }
+      const { origin } = question;
+      const type = origin.edns !== null && isAddress(origin.type) ? origin.type : recordType.ANY;
+      const next = { name, type, class: classIN, edns: null, origin };
+      found = (await this.#lookUp(next, labels, 'udp', depth - 1)).answer;
+    } else found = await this.#resolveOutside(name, question.origin);
+    return found
+      .filter(({ type }) => type === recordType.CNAME || isAddress(type))
+      .map((record) => (record.owner === null ? { ...record, owner: name } : record));
+  }
+
+  async #resolveOutside(name: Name, { type, edns }: Query): Promise<readonly ResourceRecord[]> {
+    if (type === recordType.A) return await this.#forwarder.resolve(name, 'A');
+    if (type === recordType.AAAA && edns !== null) return await this.#forwarder.resolve(name, 'AAAA');
+    const [v4, v6] = await Promise.all([this.#forwarder.resolve(name, 'A'), this.#forwarder.resolve(name, 'AAAA')]);
+    const addresses = v6.filter((record) => record.type === recordType.AAAA);
+    // Without an IPv6 address there is the IPv4 one, as Consul answers.
+    if (addresses.length === 0) return v4;
+    return type === recordType.AAAA || !v4.some((record) => record.type === recordType.A) ? v6 : [...v4, ...addresses];
+  }
+
+  /** Whether addresses for far clients are answered for records of this datacenter. */
+  #wan(datacenter: string): boolean {
+    return this.#options.translateWanAddrs && datacenter !== '' && datacenter !== this.#options.datacenter;
+  }
+}
+
+/** The subnet's address in full: the option leaves its last bytes out. */
+function subnetAddress({ family, address }: ClientSubnet): string {
+  const full = new Uint8Array(family === 1 ? 4 : 16);
+  full.set(address.subarray(0, full.length));
+  return addressToText(full);
+}
+
+/** `address:port` without the port. */
+function hostOf(client: string): string {
+  return client.replace(/:\d+$/, '').replace(/^::ffff:(?=\d+\.)/i, '');
+}
+
+function targetFor({ target }: Instance, questionName: Name): Instance['target'] {
+  return target.kind === 'hostName' && target.self !== null && target.name.text === questionName.text
+    ? target.self
+    : target;
+}

@@ -1,0 +1,79 @@
+/**
+ * Whether names stand below one that has no records: nodes, tags and prepared queries may have dots. Resolvers that ask
+ * label by label (RFC 9156) give up at a name that does not exist.
+ */
+import type { Clock } from '../../interfaces/index.ts';
+import type { Lookup } from '../parse-query-name.ts';
+import { nameBytesMax } from '../wire/name.ts';
+import type { Catalog } from './catalog.ts';
+
+/** Names that are not there are asked for often, and a client agent fetches the lists from its servers. */
+const listsKeptMs = 10_000;
+
+interface Kept {
+  readonly untilMs: number;
+  /** `dom.example` and `example` for a node `n8.dom.example`. */
+  readonly ends: ReadonlySet<string>;
+}
+
+export class NamesBelow {
+  readonly #clock: Clock;
+  readonly #catalog: Catalog;
+  readonly #nodes = new Map<string, Kept>();
+  readonly #queries = new Map<string, Kept>();
+
+  constructor(clock: Clock, catalog: Catalog) {
+    this.#clock = clock;
+    this.#catalog = catalog;
+  }
+
+  /** Whether the name of a node is the end of another's. @throws CallError */
+  async ofNode(datacenter: string, node: string): Promise<boolean> {
+    const ends = await this.#endsOfAll(this.#nodes, datacenter, async () =>
+      (await this.#catalog.nodes(datacenter)).map(({ Node }) => Node),
+    );
+    return ends.has(node);
+  }
+
+  /** The same of a prepared query, as far as the token may see them. @throws CallError */
+  async ofQuery(datacenter: string, query: string): Promise<boolean> {
+    const ends = await this.#endsOfAll(this.#queries, datacenter, async () =>
+      (await this.#catalog.queries(datacenter)).map(({ Name }) => Name),
+    );
+    return ends.has(query);
+  }
+
+  async #endsOfAll(
+    lists: Map<string, Kept>,
+    datacenter: string,
+    names: () => Promise<readonly string[]>,
+  ): Promise<ReadonlySet<string>> {
+    const now = this.#clock.monotonicMs();
+    let kept = lists.get(datacenter);
+    if (kept === undefined || kept.untilMs <= now) {
+      const all = await names();
+      kept = {
+        untilMs: now + listsKeptMs,
+        ends: new Set(all.flatMap((name) => endsOf(name))),
+      };
+      lists.set(datacenter, kept);
+    }
+    return kept.ends;
+  }
+
+  /** Whether a tag is the end of another's, or the name stands above RFC 2782 names. @throws CallError */
+  async ofService(datacenter: string, lookup: Extract<Lookup, { kind: 'service' }>): Promise<boolean> {
+    if (lookup.tag === '') return lookup.service.startsWith('_');
+    const instances = await this.#catalog.serviceInstances(datacenter, { ...lookup, tag: '' });
+    return instances.some(({ Service }) => Service.Tags?.some((tag) => tag.toLowerCase().endsWith(`.${lookup.tag}`)));
+  }
+}
+
+/** Returns the lower-case suffix after each dot. A name that is too long for DNS cannot be queried and has none. */
+function endsOf(name: string): string[] {
+  if (name.length > nameBytesMax) return [];
+  const lower = name.toLowerCase();
+  const ends: string[] = [];
+  for (let dot = lower.indexOf('.'); dot >= 0; dot = lower.indexOf('.', dot + 1)) ends.push(lower.slice(dot + 1));
+  return ends;
+}

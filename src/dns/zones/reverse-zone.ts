@@ -1,0 +1,72 @@
+import type { Logger } from '../../interfaces/index.ts';
+/** From an address to the name that has it. */
+import type { Node } from '../../model/index.ts';
+import type { DnsOptions } from '../options.ts';
+import { messageOf } from '../recursion/forwarder.ts';
+import { addressOfReverseName, addressToHex, addressToText, parseAddress } from '../wire/address.ts';
+import type { ResourceRecord } from '../wire/message.ts';
+import { ptrRecord } from '../wire/records.ts';
+import type { Catalog } from './catalog.ts';
+import { type LeaveOut, leavingOut, nameOrNull } from './omitted-records.ts';
+
+/** A node by its address; the record is built when it is first asked for. */
+interface ReverseEntry {
+  readonly node: string;
+  record: ResourceRecord | null;
+}
+
+export class ReverseZone {
+  readonly #logger: Logger;
+  readonly #datacenter: string;
+  readonly #catalog: Catalog;
+  readonly #domain: string;
+  readonly #leaveOut: LeaveOut;
+  readonly #nodesByAddress = new WeakMap<readonly Node[], ReadonlyMap<string, ReverseEntry>>();
+
+  /** @param domain the primary one, with final dot. */
+  constructor(logger: Logger, { datacenter }: DnsOptions, catalog: Catalog, domain: string) {
+    this.#logger = logger;
+    this.#datacenter = datacenter;
+    this.#catalog = catalog;
+    this.#domain = domain;
+    this.#leaveOut = leavingOut(logger);
+  }
+
+  /** PTR to the node, else to the service, at the address that a reverse name stands for. */
+  async record(labels: readonly string[]): Promise<ResourceRecord | null> {
+    const address = addressOfReverseName(labels);
+    if (address === null) return null;
+    const datacenter = this.#datacenter;
+    const domain = this.#domain;
+    try {
+      const nodes = await this.#catalog.nodes(datacenter);
+      const entry = this.#indexByAddress(nodes).get(addressToHex(address));
+      if (entry !== undefined) {
+        return (entry.record ??= this.#pointTo(`${entry.node}.node.${datacenter}.${domain}`));
+      }
+      const [instance] = await this.#catalog.instancesAt(datacenter, addressToText(address));
+      return instance === undefined ? null : this.#pointTo(`${instance.ServiceName}.service.${datacenter}.${domain}`);
+    } catch (error) {
+      this.#logger.error('rpc error', { error: messageOf(error) });
+      return null;
+    }
+  }
+
+  #pointTo(text: string): ResourceRecord | null {
+    const target = nameOrNull(text, this.#leaveOut);
+    return target === null ? null : ptrRecord(null, target);
+  }
+
+  #indexByAddress(nodes: readonly Node[]): ReadonlyMap<string, ReverseEntry> {
+    const found = this.#nodesByAddress.get(nodes);
+    if (found !== undefined) return found;
+    const index = new Map<string, ReverseEntry>();
+    for (const node of nodes) {
+      const address = parseAddress(node.Address);
+      const key = address === null ? '' : addressToHex(address);
+      if (key !== '' && !index.has(key)) index.set(key, { node: node.Node, record: null });
+    }
+    this.#nodesByAddress.set(nodes, index);
+    return index;
+  }
+}

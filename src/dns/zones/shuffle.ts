@@ -1,0 +1,28 @@
+/** Uniformly random order, drawn as far as it is read. */
+import type { Random } from '../../interfaces/index.ts';
+
+/** Of longer lists few are drawn: only those that have changed places are kept, in place of a copy. */
+const copiedMax = 2000;
+
+export function* inRandomOrder<T>(items: readonly T[], random: Random): Generator<T> {
+  if (items.length > copiedMax) return yield* drawnOf(items, random);
+  const pool = items.slice();
+  for (let i = 0; i < pool.length; i++) {
+    const j = i + Math.floor(random.next() * (pool.length - i));
+    const drawn = pool[j]!;
+    pool[j] = pool[i]!;
+    pool[i] = drawn;
+    yield drawn;
+  }
+}
+
+function* drawnOf<T>(items: readonly T[], random: Random): Generator<T> {
+  const moved = new Map<number, T>();
+  for (let i = 0; i < items.length; i++) {
+    const j = i + Math.floor(random.next() * (items.length - i));
+    const drawn = moved.get(j) ?? items[j]!;
+    moved.set(j, moved.get(i) ?? items[i]!);
+    moved.delete(i);
+    yield drawn;
+  }
+}

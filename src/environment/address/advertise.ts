@@ -1,0 +1,252 @@
+/**
+ * Which address others shall use for this agent: a ladder of places to look at, as a function of the facts. First rung
+ * that gives a usable address wins; every rung says what it saw, so that `portolan doctor` and the log can tell why. An
+ * explicit setting is never second-guessed, only warned about.
+ *
+ * One refinement: addresses of the host (metadata services, swarm) are worth something only when the gossip port leads
+ * from the host into this container. When it is known that it does not (a compose cluster on one box), the container's
+ * own address is the right one, because the peers are its neighbours.
+ */
+import { isIP } from 'node:net';
+import { hopLimitFix } from '../aws/ec2-metadata.ts';
+import type { EnvironmentFacts, Finding, NetworkMode } from '../environment-facts.ts';
+import { detectNetworkMode, isBehindNat } from '../network-mode.ts';
+import { Ladder, pick, type Rung, setting, variable } from './candidates.ts';
+import { interfaceAddress, overlayAddress } from './interface-address.ts';
+import { isUnspecified } from './ip.ts';
+import { type AgentPorts, checkPublishedPorts, type EnvironmentWarning, publishedPorts } from './published-ports.ts';
+
+export interface AdvertiseSettings {
+  /** `advertise_addr`, templates expanded; null when not set. */
+  readonly advertiseAddr: string | null;
+  /** `bind_addr`, expanded; `0.0.0.0` and `::` leave the choice open, and say of which family. */
+  readonly bindAddr: string;
+  readonly ports: AgentPorts;
+}
+
+export interface AdvertiseDecision {
+  /** Null only with `error`. */
+  readonly address: string | null;
+  /** Where it comes from, to stand behind "from": `interface eth0`, `advertise_addr`. */
+  readonly source: string;
+  readonly why: readonly string[];
+  /** Why no address could be chosen, in words that say what to set. */
+  readonly error: string | null;
+  readonly warnings: readonly EnvironmentWarning[];
+  /** Addresses of lower rungs, best first. */
+  readonly alternatives: readonly { readonly address: string; readonly source: string }[];
+  readonly mode: NetworkMode;
+  readonly rungs: readonly Rung[];
+  /** Host ports to advertise where they differ from the bound ones (`-p 18301:8301`). */
+  readonly ports: { readonly serfLan?: number; readonly serfWan?: number; readonly server?: number };
+}
+
+/** The rungs up to and with `bind_addr` need no probe at all. */
+export function isDecidedBySettings(settings: AdvertiseSettings, variables: Readonly<Record<string, string>>): boolean {
+  return (
+    settings.advertiseAddr !== null ||
+    variables['PORTOLAN_ADVERTISE_ADDR'] !== undefined ||
+    !isUnspecified(settings.bindAddr)
+  );
+}
+
+/** Walks the ladder. */
+export function decideAdvertise(facts: EnvironmentFacts, settings: AdvertiseSettings): AdvertiseDecision {
+  const { mode, why: modeWhy } = detectNetworkMode(facts);
+  const nat = isBehindNat(mode);
+  const published = nat ? publishedPorts(facts) : null;
+  const checks = published === null ? [] : checkPublishedPorts(published, settings.ports);
+  const reachable = checks[0] === undefined || checks[0].tcp !== undefined;
+  const ladder = new Ladder();
+  /** A host address: pointless when the gossip port is known not to lead here, or when there is no NAT. */
+  const behindNat = (finding: Finding<string>): Finding<string> => {
+    if (!nat) return { state: 'skipped', why: 'the own interface is reachable' };
+    if (!reachable) return { state: 'skipped', why: `port ${settings.ports.serfLan} is not published on the host` };
+    return finding;
+  };
+
+  ladder.climb('advertise_addr', setting(settings.advertiseAddr), {
+    explicit: true,
+    detail: 'set by flag or configuration',
+  });
+  ladder.climb('variable PORTOLAN_ADVERTISE_ADDR', variable(facts, 'PORTOLAN_ADVERTISE_ADDR'), { explicit: true });
+  ladder.climb('bind_addr', setting(isUnspecified(settings.bindAddr) ? null : settings.bindAddr), {
+    explicit: true,
+    detail: 'set by flag or configuration',
+  });
+  for (const name of ['HOST_IP', 'NODE_IP', 'POD_IP']) {
+    ladder.climb(
+      `variable ${name}`,
+      facts.container.inContainer ? variable(facts, name) : { state: 'skipped', why: 'not in a container' },
+    );
+  }
+  const own =
+    (mode === 'overlay' ? overlayAddress(facts) : undefined) ??
+    interfaceAddress(facts, isIP(settings.bindAddr) === 6 ? 6 : 4);
+  ladder.climb(own.source, nat ? { state: 'skipped', why: `network mode ${mode}: ${modeWhy}` } : own.finding, {
+    detail: own.why,
+  });
+  ladder.climb(
+    'ECS metadata file',
+    behindNat(
+      pick(facts.ecsFile, ({ hostPrivateAddress }) => hostPrivateAddress, 'the file has no HostPrivateIPv4Address'),
+    ),
+    { detail: 'HostPrivateIPv4Address' },
+  );
+  ladder.climb(
+    'ECS task metadata',
+    pick(
+      facts.ecsTask,
+      ({ networks }) => networks.find((network) => network.mode === 'awsvpc')?.addresses[0],
+      'not an awsvpc task: the endpoint knows the bridge address only',
+    ),
+    { detail: 'address of the task (awsvpc)' },
+  );
+  ladder.climb('cloud metadata', behindNat(pick(facts.cloud, ({ address }) => address, '')), {
+    detail: facts.cloud.state === 'found' ? facts.cloud.value.via : '',
+  });
+  const specific = checks[0]?.tcp?.hostIp ?? '';
+  ladder.climb(
+    'published port',
+    behindNat(
+      isUnspecified(specific)
+        ? { state: 'absent', why: `port ${settings.ports.serfLan} is not published on one address of the host` }
+        : { state: 'found', value: specific },
+    ),
+    { detail: 'the host address the gossip port is published on' },
+  );
+  ladder.climb(
+    'swarm node address',
+    behindNat(pick(facts.docker, ({ swarmAddress }) => swarmAddress || undefined, 'the engine is in no swarm')),
+    { detail: 'Swarm.NodeAddr' },
+  );
+  if (nat) ladder.climb(own.source, own.finding, { detail: own.why });
+
+  return conclude({ facts, settings, mode, modeWhy, nat, ladder, checks, ownWhy: own.why, ownError: own.error });
+}
+
+function conclude(state: {
+  readonly facts: EnvironmentFacts;
+  readonly settings: AdvertiseSettings;
+  readonly mode: NetworkMode;
+  readonly modeWhy: string;
+  readonly nat: boolean;
+  readonly ladder: Ladder;
+  readonly checks: ReturnType<typeof checkPublishedPorts>;
+  readonly ownWhy: string;
+  readonly ownError: string;
+}): AdvertiseDecision {
+  const { facts, settings, mode, nat, checks } = state;
+  const { rungs, chosen } = state.ladder;
+  const warnings: EnvironmentWarning[] = [...sourceWarnings(facts, rungs)];
+
+  // Nothing but loopback: a machine without network still runs a one-box agent, as Consul does.
+  const loopback = facts.interfaces.find(
+    (each) => each.loopback && each.family === (isIP(settings.bindAddr) === 6 ? 6 : 4),
+  );
+  const onlyLoopback =
+    chosen === undefined && facts.interfaces.every((each) => each.loopback) && loopback !== undefined;
+  const address = chosen?.address ?? (onlyLoopback ? loopback.address : null);
+  const source = chosen?.source ?? (onlyLoopback ? `interface ${loopback.name}` : '');
+  const why = [
+    ...(chosen?.detail ? [chosen.detail] : onlyLoopback ? ['there is no interface but loopback'] : []),
+    ...(facts.container.inContainer ? [`network mode ${mode}: ${state.modeWhy}`] : []),
+  ];
+
+  if (onlyLoopback) {
+    warnings.push({
+      text: 'only loopback is there: no other host can reach this agent',
+      fix:
+        mode === 'none'
+          ? 'start the container with --network host, or with a network and -p for the gossip port'
+          : 'set advertise_addr (-advertise) when a network is there',
+    });
+  }
+  if (nat && address !== null) {
+    const isSet = chosen !== undefined && isExplicit(chosen.source);
+    const reach = [...checks.flatMap((check) => check.warnings), ...natWarnings(facts, mode, address, isSet)];
+    warnings.push(...reach.map((warning) => ({ ...warning, forOthers: true }) as const));
+  }
+
+  return {
+    address,
+    source,
+    why,
+    error: address === null ? state.ownError : null,
+    warnings,
+    alternatives: rungs
+      .filter(({ verdict, address: other }) => verdict === 'possible' && other !== address)
+      .map((rung) => ({ address: rung.address!, source: rung.source })),
+    mode,
+    rungs,
+    ports: nat ? mappedPorts(checks) : {},
+  };
+}
+
+/** What keeps agents on other hosts from reaching this one behind a container network. */
+function natWarnings(
+  facts: EnvironmentFacts,
+  mode: NetworkMode,
+  address: string,
+  isSet: boolean,
+): readonly EnvironmentWarning[] {
+  const warnings: EnvironmentWarning[] = [];
+  const isOwn = facts.interfaces.some((each) => each.address === address);
+  if (isOwn && mode !== 'unknown') {
+    warnings.push({
+      text: `${address} is an address inside the container network: agents on other hosts cannot reach this one there`,
+      fix: 'set -advertise (or PORTOLAN_ADVERTISE_ADDR) to the address of the host, or start the container with --network host',
+    });
+  } else if (isOwn && !isSet) {
+    warnings.push({
+      text: `in a container of unknown network mode: agents on other hosts may not reach this one at ${address}`,
+      fix: 'mount the Docker socket read-only so that the agent can look, or set -advertise',
+    });
+  }
+  if (facts.docker.state === 'found' && facts.docker.value.rootless) {
+    warnings.push({
+      text: 'the engine is rootless: every connection seems to come from the bridge gateway, and host addresses cannot be found out',
+      fix: 'set -advertise to the address of the host, or start the container with --network host',
+    });
+  }
+  return warnings;
+}
+
+/** One line for the banner: `10.1.2.3 (from interface eth0, the only private IPv4 address)`. */
+export function describeAdvertise({ address, source, why }: AdvertiseDecision): string {
+  return `${address ?? 'none'} (${['from ' + source, ...why.slice(0, 1)].join(', ')})`;
+}
+
+/** Sources that should have told an address and did not: worth a word whoever is in the pool. */
+export function sourceWarnings(facts: EnvironmentFacts, rungs: readonly Rung[]): readonly EnvironmentWarning[] {
+  const warnings = rungs
+    .filter(({ source, verdict }) => verdict === 'refused' && isExplicit(source))
+    .map(({ source, detail }) => ({
+      text: `${source} is not used: ${detail}`,
+      fix: `set ${source} to an IP address that other agents can reach`,
+    }));
+  const isSet = rungs.some(({ source, verdict }) => verdict === 'chosen' && isExplicit(source));
+  if (facts.metadataTokenTimedOut && !isSet) {
+    warnings.push({
+      text: 'the EC2 metadata token did not arrive: its answer dies at the container bridge when the hop limit is 1',
+      fix: `${hopLimitFix}, or set -advertise`,
+    });
+  }
+  return warnings;
+}
+
+const isExplicit = (source: string): boolean =>
+  ['advertise_addr', 'variable PORTOLAN_ADVERTISE_ADDR', 'bind_addr'].includes(source);
+
+function mappedPorts(checks: ReturnType<typeof checkPublishedPorts>): AdvertiseDecision['ports'] {
+  const other = (name: (typeof checks)[number]['name']): number | undefined => {
+    const check = checks.find((each) => each.name === name);
+    return check?.hostPort != null && check.hostPort !== check.port ? check.hostPort : undefined;
+  };
+  const [serfLan, serfWan, server] = [other('LAN gossip'), other('WAN gossip'), other('server RPC')];
+  return {
+    ...(serfLan !== undefined && { serfLan }),
+    ...(serfWan !== undefined && { serfWan }),
+    ...(server !== undefined && { server }),
+  };
+}

@@ -1,0 +1,67 @@
+/**
+ * Sources asked in the order of trust: the first usable address is taken, and every rung keeps what it saw, so that the
+ * log and `portolan doctor` can tell why.
+ */
+import { isIP } from 'node:net';
+import type { EnvironmentFacts, Finding } from '../environment-facts.ts';
+import { isUnspecified, whyNotAdvertisable } from './ip.ts';
+
+export interface Rung {
+  readonly source: string;
+  readonly verdict: 'chosen' | 'possible' | 'refused' | 'absent' | 'skipped';
+  readonly address: string | null;
+  readonly detail: string;
+}
+
+export class Ladder {
+  readonly rungs: Rung[] = [];
+
+  /** The rung that decided; undefined while none did. */
+  get chosen(): Rung | undefined {
+    return this.rungs.find(({ verdict }) => verdict === 'chosen');
+  }
+
+  /**
+   * @param options.explicit somebody wrote it down: loopback and link-local are then taken as meant
+   * @param options.objection what speaks against an address beside what always does
+   */
+  climb(
+    source: string,
+    finding: Finding<string>,
+    options: {
+      readonly explicit?: boolean;
+      readonly detail?: string;
+      readonly objection?: (address: string) => string | undefined;
+    } = {},
+  ): void {
+    if (finding.state !== 'found') {
+      this.rungs.push({ source, verdict: finding.state, address: null, detail: finding.why });
+      return;
+    }
+    const address = finding.value;
+    const isMeant = options.explicit === true && isIP(address) !== 0 && !isUnspecified(address);
+    const objection = (isMeant ? undefined : whyNotAdvertisable(address)) ?? options.objection?.(address);
+    const verdict = objection !== undefined ? 'refused' : this.chosen === undefined ? 'chosen' : 'possible';
+    this.rungs.push({ source, verdict, address, detail: objection ?? options.detail ?? '' });
+  }
+}
+
+/** A value that somebody may have set. */
+export function setting(value: string | null): Finding<string> {
+  return value === null ? { state: 'absent', why: 'not set' } : { state: 'found', value };
+}
+
+export function variable(facts: EnvironmentFacts, name: string): Finding<string> {
+  return setting(facts.variables[name] ?? null);
+}
+
+/** One value out of what a source told. */
+export function pick<T>(
+  finding: Finding<T>,
+  value: (found: T) => string | undefined,
+  otherwise: string,
+): Finding<string> {
+  if (finding.state !== 'found') return finding;
+  const picked = value(finding.value);
+  return picked === undefined ? { state: 'absent', why: otherwise } : { state: 'found', value: picked };
+}

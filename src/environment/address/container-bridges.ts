@@ -1,0 +1,49 @@
+/**
+ * Finds the bridges that lead only to this host's containers or virtual machines. Their addresses are not reachable from
+ * other hosts. A name is not enough to recognize them, because a Docker network can give its bridge any name.
+ */
+import type { EnvironmentFacts } from '../environment-facts.ts';
+import { isInward } from '../network-mode.ts';
+import type { ProbePorts } from '../probe-deps.ts';
+
+/** Every Linux bridge joins the multicast group "all snoopers" (RFC 4286); these are the group's MAC addresses. */
+const allSnoopers = /\s(01005e|333300)00006a$/;
+
+/** The interface with the default route leads to other hosts, whatever its name or type. */
+export function isContainerBridge(facts: EnvironmentFacts, name: string): boolean {
+  return name !== facts.defaultInterface && (isInward(name) || facts.isolatedBridges.includes(name));
+}
+
+/** Lists the bridges among `names` that have no physical interface, bond, VLAN or tunnel as a port. */
+export async function findIsolatedBridges(
+  probes: Pick<ProbePorts, 'readFile' | 'fileExists'>,
+  names: readonly string[],
+): Promise<readonly string[]> {
+  // A busy host has hundreds of veth interfaces, which are known by name.
+  const unknown = names.filter((name) => name !== 'lo' && !isInward(name));
+  const multicast = ((await probes.readFile('/proc/net/dev_mcast')) ?? '').split('\n');
+  const snoopers = new Set(multicast.filter((line) => allSnoopers.test(line)).map((line) => line.split(/\s+/)[1]));
+  const links = await Promise.all(
+    unknown.map(async (name) => {
+      const [uevent, masterUevent, isPhysical] = await Promise.all([
+        probes.readFile(`/sys/class/net/${name}/uevent`),
+        probes.readFile(`/sys/class/net/${name}/master/uevent`),
+        probes.fileExists(`/sys/class/net/${name}/device`),
+      ]);
+      const type = ueventField(uevent, 'DEVTYPE');
+      // After `nsenter --net`, /sys still describes the previous network namespace, but /proc/net follows.
+      const isBridge = uevent === undefined ? snoopers.has(name) : type === 'bridge';
+      const isUplink = isPhysical || type !== undefined;
+      return { name, isBridge, uplinkOf: isUplink ? ueventField(masterUevent, 'INTERFACE') : undefined };
+    }),
+  );
+  const connected = new Set(links.map(({ uplinkOf }) => uplinkOf));
+  return links.filter(({ name, isBridge }) => isBridge && !connected.has(name)).map(({ name }) => name);
+}
+
+function ueventField(uevent: string | undefined, key: string): string | undefined {
+  return uevent
+    ?.split('\n')
+    .find((line) => line.startsWith(`${key}=`))
+    ?.slice(key.length + 1);
+}

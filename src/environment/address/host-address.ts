@@ -1,0 +1,194 @@
+/**
+ * Where others reach what this host publishes. On the host itself that is the agent's own address; in a container it
+ * never is: nothing the host publishes answers there. Settings come first, then who knows the host (metadata of the
+ * cloud, the swarm), and last the gateway of the container's own bridge, which is the host as its containers see it.
+ *
+ * Seen on Docker 20.10 with and without its userland proxy and on Podman 4.3: from the host and from every bridge on it
+ * the gateway answers exactly when the host's address on the LAN does. So on one box nothing is lost by it, and only
+ * other hosts need to be told another one. What is not known is said to be missing; nothing is registered at a guess.
+ */
+import { isIP } from 'node:net';
+import { type ContainerNetwork, type EnvironmentFacts, type Finding, found } from '../environment-facts.ts';
+import { detectNetworkMode, type NetworkModeVerdict } from '../network-mode.ts';
+import { Ladder, pick, type Rung, setting, variable } from './candidates.ts';
+import { isContainerBridge } from './container-bridges.ts';
+import { externalAddresses, interfaceAddress, type OwnAddress } from './interface-address.ts';
+import { isLoopback, isUnspecified } from './ip.ts';
+import { publishedPorts } from './published-ports.ts';
+
+export interface HostAddressSettings {
+  /** `advertise_addr`, templates expanded; null when not set. */
+  readonly advertiseAddr: string | null;
+  /** `bind_addr`, expanded; `0.0.0.0` and `::` leave the choice open, and say of which family. */
+  readonly bindAddr: string;
+  /** LAN gossip, whose publishing may name an address of the host. */
+  readonly gossipPort: number;
+}
+
+/** `this-host`: answers this host and its containers only. */
+export type Reach = 'everyone' | 'this-host';
+
+export interface HostAddressDecision {
+  readonly ipv4?: string;
+  readonly ipv6?: string;
+  /** Where it comes from: `interface eth0`, `advertise_addr`, `gateway of network shop_default`. */
+  readonly source: string;
+  /** What the source says about it, in a few words; may be empty. */
+  readonly detail: string;
+  readonly reach: Reach;
+  /** Why there is neither family, and what to set; `waits`: the engine has not answered yet, and may know. */
+  readonly missing?: { readonly reason: string; readonly hint: string; readonly waits: boolean };
+  readonly rungs: readonly Rung[];
+}
+
+/** What every message says that asks for the address. */
+export const hostAddressFix = "set -advertise to this host's address, or the registrator's ip";
+
+const settingNames = ['advertise_addr', 'variable PORTOLAN_ADVERTISE_ADDR', 'bind_addr'];
+
+/** Whether somebody set the address, so that nothing that is found out later can change it. */
+export function isHostAddressGiven({ source }: HostAddressDecision): boolean {
+  return settingNames.includes(source);
+}
+
+/** Walks the ladder. */
+export function decideHostAddress(facts: EnvironmentFacts, settings: HostAddressSettings): HostAddressDecision {
+  const network = detectNetworkMode(facts);
+  const engine = facts.docker.state === 'found' ? facts.docker.value : undefined;
+  const isRootless = facts.container.inContainer && engine?.rootless === true;
+  const onHost = network.mode === 'host' && !isRootless;
+  const ladder = new Ladder();
+  const objection = (address: string): string | undefined =>
+    !onHost && facts.interfaces.some((each) => each.address === address)
+      ? 'this container has it, and what the host publishes does not answer there'
+      : undefined;
+  const given = { detail: 'set by flag or configuration', objection };
+  const elsewhere = <T>(finding: Finding<T>): Finding<T> =>
+    onHost ? { state: 'skipped', why: 'this is the host, or its network' } : finding;
+
+  ladder.climb('advertise_addr', setting(settings.advertiseAddr), given);
+  ladder.climb('variable PORTOLAN_ADVERTISE_ADDR', variable(facts, 'PORTOLAN_ADVERTISE_ADDR'), { objection });
+  ladder.climb('bind_addr', setting(isUnspecified(settings.bindAddr) ? null : settings.bindAddr), given);
+  for (const name of ['HOST_IP', 'NODE_IP']) {
+    const finding = variable(facts, name);
+    ladder.climb(
+      `variable ${name}`,
+      facts.container.inContainer ? finding : { state: 'skipped', why: 'not in a container' },
+      { objection },
+    );
+  }
+  const own = hostInterfaceAddress(facts, isIP(settings.bindAddr) === 6 ? 6 : 4);
+  if (onHost) ladder.climb(own.source, own.finding, { detail: own.why });
+  ladder.climb(
+    'ECS metadata file',
+    elsewhere(pick(facts.ecsFile, (file) => file.hostPrivateAddress, 'the file has no HostPrivateIPv4Address')),
+    { detail: 'HostPrivateIPv4Address' },
+  );
+  ladder.climb('cloud metadata', elsewhere(pick(facts.cloud, ({ address }) => address, '')), {
+    detail: facts.cloud.state === 'found' ? facts.cloud.value.via : '',
+  });
+  ladder.climb('published port', elsewhere(publishedOn(facts, settings.gossipPort)), {
+    detail: 'the address of the host that the gossip port is published on',
+  });
+  ladder.climb(
+    'swarm node address',
+    elsewhere(pick(facts.docker, ({ swarmAddress }) => swarmAddress || undefined, 'the engine is in no swarm')),
+    { detail: 'Swarm.NodeAddr' },
+  );
+  const bridge = elsewhere(bridgeOf(facts, network));
+  const gateway = bridge.state === 'found' ? `gateway of network ${bridge.value.name}` : 'gateway of the network';
+  ladder.climb(
+    gateway,
+    pick(bridge, (each) => each.gateway || each.gatewayV6, ''),
+    { detail: 'the host as containers see it' },
+  );
+
+  const { chosen, rungs } = ladder;
+  if (chosen?.address == null) {
+    return {
+      source: 'none',
+      detail: '',
+      reach: 'everyone',
+      missing: {
+        reason: whyMissing(facts, network, onHost ? own.error : bridge),
+        hint: hostAddressFix,
+        waits: !onHost && engine === undefined,
+      },
+      rungs,
+    };
+  }
+  const isGateway = chosen.source === gateway;
+  const isInside =
+    facts.interfaces.some(({ name, address }) => address === chosen.address && isContainerBridge(facts, name)) ||
+    (chosen.source === own.source && facts.container.inContainer && engine?.desktop === true);
+  const second = isGateway && bridge.state === 'found' ? bridge.value.gatewayV6 : '';
+  return {
+    ...(isIP(chosen.address) === 6 ? { ipv6: chosen.address } : { ipv4: chosen.address }),
+    ...(second !== '' && { ipv6: second }),
+    source: chosen.source,
+    detail: chosen.detail,
+    reach: isGateway || isInside ? 'this-host' : 'everyone',
+    rungs,
+  };
+}
+
+/** An external address of the other IP family is better than a container bridge, which serves only a host without network. */
+function hostInterfaceAddress(facts: EnvironmentFacts, family: 4 | 6): OwnAddress {
+  const external = ([family, family === 4 ? 6 : 4] as const).find((each) => externalAddresses(facts, each).length > 0);
+  if (external !== undefined) return interfaceAddress(facts, external);
+  const bridge = facts.interfaces.find((each) => each.up && each.family === 4 && isContainerBridge(facts, each.name));
+  if (bridge === undefined) return interfaceAddress(facts, family);
+  return {
+    source: `interface ${bridge.name}`,
+    finding: found(bridge.address),
+    why: 'a bridge to containers',
+    error: '',
+  };
+}
+
+/** For the banner: `10.1.2.3 (from interface eth0, it has the default route)`. */
+export function describeHostAddress({ ipv4, ipv6, source, detail, reach, missing }: HostAddressDecision): string {
+  if (missing !== undefined) return missing.waits ? 'known when the Docker engine answers' : `none (${missing.reason})`;
+  const what = [`from ${source}`, reach === 'this-host' ? 'reached by this host and its containers only' : detail];
+  return `${ipv4 ?? ipv6} (${what.filter(Boolean).join(', ')})`;
+}
+
+/** A specific address that the gossip port is published on: other agents are meant to reach the host there. */
+function publishedOn(facts: EnvironmentFacts, port: number): Finding<string> {
+  const specific = (publishedPorts(facts) ?? []).find(
+    (each) => each.containerPort === port && !isUnspecified(each.hostIp) && !isLoopback(each.hostIp),
+  );
+  return specific === undefined
+    ? { state: 'absent', why: `port ${port} is not published on one address of the host` }
+    : { state: 'found', value: specific.hostIp };
+}
+
+/** The bridge whose gateway is the host: the container's first one, so that joining another changes nothing. */
+function bridgeOf(facts: EnvironmentFacts, { mode, why }: NetworkModeVerdict): Finding<ContainerNetwork> {
+  const { docker } = facts;
+  if (docker.state !== 'found') return docker;
+  const { container, rootless, endpoint } = docker.value;
+  if (rootless) {
+    return { state: 'absent', why: 'the engine is rootless: its bridges end in a network namespace of its own' };
+  }
+  if (container === null) return { state: 'absent', why: `the engine at ${endpoint} does not know this container` };
+  const bridges = container.networks.filter(({ driver, gateway, gatewayV6 }) => {
+    // A proxy may hide networks; then the mode, which other signs tell, has to do.
+    const isBridge = driver === '' ? mode === 'bridge' || mode === 'user-bridge' : driver === 'bridge';
+    return isBridge && (gateway !== '' || gatewayV6 !== '');
+  });
+  const first = bridges.find(({ name }) => name === container.networkMode) ?? bridges[0];
+  return first === undefined
+    ? { state: 'absent', why: `no network of this container has the host for a gateway (${why})` }
+    : { state: 'found', value: first };
+}
+
+function whyMissing(
+  facts: EnvironmentFacts,
+  { mode }: NetworkModeVerdict,
+  cause: string | Finding<ContainerNetwork>,
+): string {
+  const why = typeof cause === 'string' ? cause : cause.state === 'found' ? `network mode ${mode}` : cause.why;
+  const where = facts.container.inContainer ? 'from inside this container' : 'here';
+  return `where others reach what this host publishes cannot be told ${where}${why === '' ? '' : `: ${why}`}`;
+}

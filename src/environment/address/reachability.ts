@@ -1,0 +1,55 @@
+import { hopLimitFix } from '../aws/ec2-metadata.ts';
+import type { EnvironmentFacts } from '../environment-facts.ts';
+import { detectNetworkMode, isBehindNat } from '../network-mode.ts';
+import type { AdvertiseDecision } from './advertise.ts';
+import { isContainerBridge } from './container-bridges.ts';
+import { type HostAddressDecision, hostAddressFix } from './host-address.ts';
+/**
+ * Whether members of the pool can reach what this agent tells them. On one box they can, whatever it is; the first
+ * member on another host makes an address that ends at a container bridge a fault.
+ */
+import { inNetwork, isLoopback } from './ip.ts';
+import type { EnvironmentWarning } from './published-ports.ts';
+
+/** Those of `members` that are neither this machine nor neighbours on a container network that ends here. */
+export function onOtherHosts(members: readonly string[], facts: EnvironmentFacts): readonly string[] {
+  const isInside = isBehindNat(detectNetworkMode(facts).mode);
+  const isNear = (member: string): boolean =>
+    isLoopback(member) ||
+    facts.interfaces.some(
+      ({ name, address, prefixLength }) =>
+        address === member ||
+        ((isInside || isContainerBridge(facts, name)) && inNetwork(member, `${address}/${prefixLength}`)),
+    );
+  return members.filter((member) => !isNear(member));
+}
+
+/**
+ * What members on other hosts cannot reach; undefined when there are none, or they reach everything.
+ * @param hostAddress of published ports; undefined when no service is registered with it
+ */
+export function poolReachWarning(
+  members: readonly string[],
+  facts: EnvironmentFacts,
+  advertise: AdvertiseDecision,
+  hostAddress: HostAddressDecision | undefined,
+): EnvironmentWarning | undefined {
+  const [other] = onOtherHosts(members, facts);
+  if (other === undefined) return undefined;
+  const problems: string[] = [];
+  if (hostAddress?.reach === 'this-host') {
+    const address = hostAddress.ipv4 ?? hostAddress.ipv6;
+    problems.push(`published ports are registered at ${address} (${hostAddress.source}), which only this host reaches`);
+  }
+  const isOwn = facts.interfaces.some(({ address }) => address === advertise.address);
+  const isHidden = isBehindNat(advertise.mode) && isOwn && advertise.mode !== 'unknown';
+  if (isHidden) problems.push(`this agent advertises ${advertise.address}, which ends inside its container network`);
+  if (problems.length === 0) return undefined;
+  const fix = isHidden
+    ? "set -advertise to this host's address, and publish the gossip port for TCP and UDP"
+    : hostAddressFix;
+  return {
+    text: `agents on other hosts are in the pool (${other}), but ${problems.join(', and ')}`,
+    fix: facts.metadataTokenTimedOut ? `${fix}; or let the instance tell it: ${hopLimitFix}` : fix,
+  };
+}

@@ -1,0 +1,60 @@
+import { within } from '../probe-deps.ts';
+/**
+ * Keys of a role for a token that somebody whom AWS trusts keeps in a file, as EKS does for its pods: the token service's
+ * AssumeRoleWithWebIdentity, the one request to AWS that is not signed.
+ */
+import { type AwsPorts, endpointOf, refusalOf } from './api.ts';
+import type { AwsCredentials } from './sigv4.ts';
+import { parseXml, textAt } from './xml.ts';
+
+/** The service is in the region, ms. */
+const requestMs = 5_000;
+const apiVersion = '2011-06-15';
+/** Names the agent in the logs of the account. */
+const sessionName = 'portolan';
+
+/** @throws Error with the reason and what to check; never with the token */
+export async function assumeRole(
+  ports: AwsPorts,
+  region: string,
+  { role, tokenFile }: { readonly role: string; readonly tokenFile: string },
+  signal: AbortSignal,
+): Promise<AwsCredentials> {
+  try {
+    const token = (await ports.readFile(tokenFile))?.trim() ?? '';
+    if (token === '') throw new Error(`${tokenFile} is missing, empty or unreadable`);
+    const url = new URL(endpointOf('sts', region, ports.variables)).href;
+    const body = new URLSearchParams({
+      Action: 'AssumeRoleWithWebIdentity',
+      Version: apiVersion,
+      RoleArn: role,
+      RoleSessionName: sessionName,
+      WebIdentityToken: token,
+    }).toString();
+    const headers = { 'Content-Type': 'application/x-www-form-urlencoded; charset=utf-8', Accept: 'application/xml' };
+    const answer = await within(ports.clock, requestMs, signal, (limit) =>
+      ports.http({ method: 'POST', url, headers, body, signal: limit }),
+    );
+    if (answer.status !== 200) throw new Error(`${url} answered ${answer.status} ${refusalOf(answer.body)}`.trimEnd());
+    return credentialsIn(answer.body);
+  } catch (error) {
+    throw new Error(
+      `no AWS credentials for ${role} (AWS_ROLE_ARN, AWS_WEB_IDENTITY_TOKEN_FILE): ${(error as Error).message}; check whom the role trusts`,
+      { cause: error },
+    );
+  }
+}
+
+function credentialsIn(document: string): AwsCredentials {
+  const root = parseXml(document);
+  const found = (name: string): string => {
+    const value = textAt(root, 'AssumeRoleWithWebIdentityResult', 'Credentials', name);
+    if (value === undefined || value === '') throw new Error(`the answer has no ${name}`);
+    return value;
+  };
+  return {
+    accessKeyId: found('AccessKeyId'),
+    secretAccessKey: found('SecretAccessKey'),
+    sessionToken: found('SessionToken'),
+  };
+}

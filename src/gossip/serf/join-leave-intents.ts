@@ -1,0 +1,119 @@
+/**
+ * Who says that it joins or leaves: what other members say reaches the table and is told on, and this node says the
+ * same of itself, or of a member that has failed for good.
+ */
+import { decodeShape } from '../../codec/index.ts';
+import type { Clock, Logger } from '../../interfaces/index.ts';
+import { BroadcastQueue, type BroadcastQueueOptions, type Memberlist } from '../memberlist/index.ts';
+import { SerfError } from './events.ts';
+import { LamportClock, lamportNext } from './lamport-clock.ts';
+import type { Intent, MemberTable } from './member-table.ts';
+import { encodeMessage, joinIntent, leaveIntent, messageType } from './messages.ts';
+
+/** Members that a leaving one tells itself: all of a small pool, of a large one no more packets than a busy second has. */
+const goodbyesMax = 64;
+
+export class Intents {
+  readonly lamport = new LamportClock();
+  readonly queue: BroadcastQueue;
+  readonly #self: string;
+  readonly #memberlist: Memberlist;
+  readonly #table: MemberTable;
+  readonly #broadcastTimeoutMs: number;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+
+  constructor(options: {
+    readonly self: string;
+    readonly queue: BroadcastQueueOptions;
+    readonly memberlist: Memberlist;
+    readonly table: MemberTable;
+    /** How long to wait for a message of ours to be spread. */
+    readonly broadcastTimeoutMs: number;
+    readonly clock: Clock;
+    readonly logger: Logger;
+  }) {
+    this.queue = new BroadcastQueue(options.queue);
+    this.#self = options.self;
+    this.#memberlist = options.memberlist;
+    this.#table = options.table;
+    this.#broadcastTimeoutMs = options.broadcastTimeoutMs;
+    this.#clock = options.clock;
+    this.#logger = options.logger;
+  }
+
+  /** Somebody joins. @throws MsgpackError */
+  takeJoin(message: Uint8Array): void {
+    const { LTime, Node } = decodeShape(joinIntent, message.subarray(1));
+    if (this.#take({ type: 'join', node: Node, lTime: LTime, prune: false })) this.queue.queue(message);
+  }
+
+  /** Somebody leaves. @throws MsgpackError */
+  takeLeave(message: Uint8Array): void {
+    const { LTime, Node, Prune } = decodeShape(leaveIntent, message.subarray(1));
+    if (this.#take({ type: 'leave', node: Node, lTime: LTime, prune: Prune })) this.queue.queue(message);
+  }
+
+  /** What another member knows of all; it tells the others itself. */
+  merge(statusTimes: Readonly<Record<string, number>>, leftMembers: readonly string[]): void {
+    const left = new Set(leftMembers);
+    for (const node of left) {
+      const lTime = Object.hasOwn(statusTimes, node) ? statusTimes[node]! : 0;
+      this.#take({ type: 'leave', node, lTime: lamportNext(lTime), prune: false });
+    }
+    for (const [node, lTime] of Object.entries(statusTimes)) {
+      if (!left.has(node)) this.#take({ type: 'join', node, lTime, prune: false });
+    }
+  }
+
+  /** This node is there. */
+  sayJoined(): void {
+    const lTime = this.lamport.take();
+    this.#table.intent({ type: 'join', node: this.#self, lTime, prune: false });
+    this.queue.queue(encodeMessage(messageType.join, joinIntent, { LTime: lTime, Node: this.#self }));
+  }
+
+  /** A node leaves, this one or another. @throws SerfError when it was not spread in time. */
+  async sayLeave(node: string, prune: boolean): Promise<void> {
+    const lTime = this.lamport.take();
+    if (this.#table.intent({ type: 'leave', node, lTime, prune }) === 'refute') {
+      this.sayJoined();
+      return;
+    }
+    if (!this.#table.hasOthersAlive) return;
+    const message = encodeMessage(messageType.leave, leaveIntent, { LTime: lTime, Node: node, Prune: prune });
+    if (node === this.#self) this.#tellDirectly(message);
+    await new Promise<void>((resolve, reject) => {
+      const timer = this.#clock.after(this.#broadcastTimeoutMs, () => {
+        reject(new SerfError('timed out broadcasting node removal'));
+      });
+      this.queue.queue(message, {
+        onFinished: () => {
+          timer.cancel();
+          resolve();
+        },
+      });
+    });
+  }
+
+  /** @returns whether others are to be told. */
+  #take(intent: Intent): boolean {
+    this.lamport.witness(intent.lTime);
+    const effect = this.#table.intent(intent);
+    if (effect === 'refute') {
+      this.#logger.debug('serf: Refuting an older leave intent');
+      this.sayJoined();
+    }
+    return effect === 'spread';
+  }
+
+  /** Gossip misses a member now and then (one in seventy in a pool of nine); who would mind is told at once as well. */
+  #tellDirectly(message: Uint8Array): void {
+    const { name } = this.#memberlist.localMember;
+    const others = this.#memberlist.randomMembers(
+      goodbyesMax,
+      (other) => other.state === 'alive' && other.name !== name,
+    );
+    for (const { address, port } of others) this.#memberlist.sendBestEffort({ address, port }, message);
+  }
+}

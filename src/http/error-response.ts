@@ -1,0 +1,57 @@
+import type { Logger } from '../interfaces/index.ts';
+/** What a client is told of an error, and what the log. */
+import { byteStringToUtf8 } from '../lib/index.ts';
+import { CallError, fieldLimitExceeded, leaderTooBusy, rpcRateLimitExceeded, serverTooBusy } from '../model/index.ts';
+import { AgentRequestError } from './agent-api.ts';
+import type { Exchange } from './exchange.ts';
+import { pathOf } from './go-routing.ts';
+import { FailedRead } from './read-options.ts';
+import { ClientGone } from './request.ts';
+import { type Answer, empty, HttpError, text } from './response.ts';
+import { endOf } from './transport/connections.ts';
+
+/** Refusals that the log names: by rights, by size, and failures. Others only the client can mend, who is told. */
+function isLogged(status: number): boolean {
+  return status === 403 || status === 413 || status >= 500;
+}
+
+/** @returns null when nobody is left to read an answer. */
+export function refusalOf(
+  error: unknown,
+  exchange: Exchange,
+  agent: { readonly logger: Logger; readonly isStopping: boolean },
+): Answer | null {
+  const headers = error instanceof FailedRead ? error.headers : [];
+  const cause = error instanceof FailedRead ? error.cause : error;
+  const log = (what: string): void =>
+    agent.logger.error(what, {
+      method: exchange.method,
+      url: byteStringToUtf8(pathOf(exchange.url) ?? ''),
+      from: endOf(exchange.socket),
+      error: cause,
+    });
+  if (cause instanceof HttpError) {
+    if (isLogged(cause.status)) log('Request error');
+    return { ...text(cause.status, cause.message, cause.headers), close: cause.close };
+  }
+  if (cause instanceof AgentRequestError) {
+    if (isLogged(cause.statusCode)) log('Request error');
+    return text(cause.statusCode, cause.message);
+  }
+  if (agent.isStopping || exchange.response.destroyed || exchange.socket.destroyed || cause instanceof ClientGone)
+    return null;
+  const message = cause instanceof Error ? cause.message : String(cause);
+  // A limit of this agent, told by the status alone.
+  if (message === rpcRateLimitExceeded) return empty(429, headers);
+  log(cause instanceof CallError ? 'Request error' : 'Request failed by a defect of the agent');
+  return text(statusOf(message), message, headers);
+}
+
+/** What the text of a failed call means to a client. */
+function statusOf(message: string): number {
+  if (message.includes('Permission denied') || message.includes('ACL not found')) return 403;
+  if (message.includes(fieldLimitExceeded)) return 400;
+  if (message.includes(serverTooBusy)) return 429;
+  if (message.includes(leaderTooBusy)) return 503;
+  return 500;
+}

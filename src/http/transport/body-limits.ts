@@ -1,0 +1,79 @@
+/** The size limits of request bodies, by route. */
+import type { HttpOptions } from '../options.ts';
+
+const kib = 1024;
+const mib = 1024 * kib;
+
+/** The default, in bytes. Large registrations and config entries have tens of kilobytes. */
+const defaultBytesMax = mib;
+/** For bodies with ACL rules (512 KiB before JSON escaping) or the untruncated output of a check, in bytes. */
+const largeBytesMax = 4 * mib;
+/** For bodies with a few short fields, in bytes. The longest such field is a bearer token of 64 KiB. */
+const smallBytesMax = 128 * kib;
+/** Array elements and object members in one JSON body. Decoding costs memory and CPU time for each of them. */
+export const jsonElementsMax = 16_384;
+/** For all bodies that are still arriving, in bytes. */
+const unfinishedBytesMin = 32 * mib;
+/** The budget for unfinished bodies holds at least this many values or transactions of the configured size. */
+const unfinishedLargestBodies = 4;
+
+export interface BodyLimit {
+  readonly bytesMax: number;
+  /** Whether {@link jsonElementsMax} applies. */
+  readonly isJson: boolean;
+  /** Follows the error message. */
+  readonly advice: string;
+}
+
+type SizeOptions = Pick<HttpOptions, 'kvMaxValueSize' | 'txnMaxRequestSize'>;
+
+const json = (bytesMax: number): BodyLimit => ({ bytesMax, isJson: true, advice: '' });
+const raw = (bytesMax: number): BodyLimit => ({ bytesMax, isJson: false, advice: '' });
+const see = (key: string): string => `See https://www.consul.io/docs/agent/options.html#${key}.`;
+
+const fixedLimits: ReadonlyMap<string, BodyLimit> = new Map([
+  ['/v1/acl/create', json(largeBytesMax)],
+  ['/v1/acl/update', json(largeBytesMax)],
+  ['/v1/acl/policy', json(largeBytesMax)],
+  ['/v1/acl/policy/', json(largeBytesMax)],
+  ['/v1/acl/rules/translate', raw(defaultBytesMax)],
+  ['/v1/acl/login', json(smallBytesMax)],
+  ['/v1/agent/check/update/', json(largeBytesMax)],
+  ['/v1/agent/connect/authorize', json(smallBytesMax)],
+  ['/v1/agent/token/', json(smallBytesMax)],
+  ['/v1/coordinate/update', json(smallBytesMax)],
+  ['/v1/event/fire/', raw(smallBytesMax)],
+  ['/v1/operator/autopilot/configuration', json(smallBytesMax)],
+  ['/v1/operator/keyring', json(smallBytesMax)],
+  ['/v1/session/create', json(smallBytesMax)],
+]);
+
+/** @param pattern the pattern of the endpoint. Snapshots are streamed and have their own limit. */
+export function bodyLimitOf(pattern: string, options: SizeOptions): BodyLimit {
+  if (pattern === '/v1/kv/') return { ...raw(options.kvMaxValueSize), advice: see('kv_max_value_size') };
+  if (pattern === '/v1/txn') return { ...json(txnBytesMax(options)), advice: see('txn_max_req_len') };
+  return fixedLimits.get(pattern) ?? json(defaultBytesMax);
+}
+
+export function unfinishedBytesMax(options: SizeOptions): number {
+  return Math.max(unfinishedBytesMin, unfinishedLargestBodies * txnBytesMax(options));
+}
+
+function txnBytesMax({ kvMaxValueSize, txnMaxRequestSize }: SizeOptions): number {
+  return Math.max(kvMaxValueSize, txnMaxRequestSize);
+}
+
+/** Counts elements without decoding them. An empty array or object counts as having one element. */
+export function hasTooManyJsonElements(bytes: Uint8Array): boolean {
+  if (bytes.length <= jsonElementsMax) return false;
+  const [quote, backslash, comma, bracket, brace] = Buffer.from('"\\,[{');
+  let elements = 0;
+  let isInString = false;
+  for (let at = 0; at < bytes.length; at++) {
+    const byte = bytes[at];
+    if (byte === quote) isInString = !isInString;
+    else if (isInString) at += byte === backslash ? 1 : 0;
+    else if ((byte === comma || byte === bracket || byte === brace) && ++elements > jsonElementsMax) return true;
+  }
+  return false;
+}

@@ -1,0 +1,59 @@
+/** Answers what the parser refuses. */
+import type { Duplex } from 'node:stream';
+import type { Clock } from '../../interfaces/index.ts';
+import type { ByteString } from '../../lib/index.ts';
+import { notAllowed } from '../dispatch.ts';
+import type { Endpoint } from '../endpoint.ts';
+import { percentDecode } from '../query-string.ts';
+import { empty, type Header } from '../response.ts';
+import type { Unreadable } from './listeners.ts';
+
+/** How long a refused connection may take to read why. */
+const lingerMs = 500;
+
+/** What is said of a request that cannot be read, by Node's name of the reason. */
+const unreadableStatus: Readonly<Record<string, string>> = {
+  HPE_HEADER_OVERFLOW: '431 Request Header Fields Too Large',
+  ERR_HTTP_REQUEST_TIMEOUT: '408 Request Timeout',
+};
+
+/** The parser refuses methods it does not know; Consul's own refusal of them tells more ("Unknown verbs too"). */
+export function refuseUnreadable(
+  error: Unreadable,
+  socket: Duplex,
+  parts: {
+    readonly clock: Clock;
+    readonly endpointAt: (path: ByteString) => Endpoint | null;
+    readonly common: readonly Header[];
+  },
+): void {
+  if (!socket.writable) return;
+  const packet = Buffer.isBuffer(error.rawPacket) ? error.rawPacket.toString('latin1') : '';
+  const line = /^([A-Z]+) (\/\S*) HTTP\/1\.[01]\r?\n/.exec(packet);
+  if (error.code !== 'HPE_INVALID_METHOD' || line === null) {
+    const status = unreadableStatus[error.code ?? ''] ?? '400 Bad Request';
+    const head = `HTTP/1.1 ${status}\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n`;
+    socket.end(head + status);
+    // Closing at once would reset the connection while the answer is on its way.
+    parts.clock.after(lingerMs, () => socket.destroy());
+    return;
+  }
+  const [, method = '', url = ''] = line;
+  const path = percentDecode(url.split('?', 1)[0]!);
+  const endpoint = path === null ? null : parts.endpointAt(path);
+  const answer = endpoint === null ? empty(404) : notAllowed(endpoint, method);
+  const headers: Header[] = [
+    ...(endpoint === null ? [] : parts.common),
+    ...answer.headers,
+    ['Content-Length', String(answer.body?.bytes.length ?? 0)],
+    ['Connection', 'close'],
+  ];
+  const phrase = answer.status === 405 ? 'Method Not Allowed' : 'Not Found';
+  const head = headers.map(([name, value]) => `${name}: ${value}\r\n`).join('');
+  socket.end(
+    Buffer.concat([
+      Buffer.from(`HTTP/1.1 ${answer.status} ${phrase}\r\n${head}\r\n`, 'latin1'),
+      answer.body?.bytes ?? new Uint8Array(),
+    ]),
+  );
+}

@@ -1,0 +1,81 @@
+/** Reads a request body into memory, within the limit of its route and the budget for unfinished bodies. */
+import type { IncomingMessage } from 'node:http';
+import type { SharedBudget } from '../../lib/index.ts';
+import { HttpError } from '../response.ts';
+import { type BodyLimit, hasTooManyJsonElements, jsonElementsMax } from './body-limits.ts';
+
+export interface BodySource {
+  readonly incoming: IncomingMessage;
+  /** The Content-Length header, or null for a chunked body. */
+  readonly contentLength: number | null;
+  /** The address of the client. */
+  readonly client: string;
+}
+
+/**
+ * @returns null if the client disconnected before the end of the body.
+ * @throws HttpError 413 if the body exceeds the limit, 429 if it was evicted from the budget.
+ */
+export async function readBody(source: BodySource, limit: BodyLimit, budget: SharedBudget): Promise<Uint8Array | null> {
+  if ((source.contentLength ?? 0) > limit.bytesMax) throw tooLarge(limit, source.contentLength);
+  const body = await collect(source, limit, budget);
+  if (body !== null && limit.isJson && hasTooManyJsonElements(body)) {
+    throw new HttpError(413, `Request body has too many JSON elements, max: ${jsonElementsMax}`);
+  }
+  return body;
+}
+
+/** Uses events, because an async iterator costs a third of the time of a short write. */
+function collect(source: BodySource, limit: BodyLimit, budget: SharedBudget): Promise<Uint8Array | null> {
+  const { incoming, contentLength, client } = source;
+  if (incoming.readableEnded) return Promise.resolve(new Uint8Array());
+  if (incoming.destroyed) return Promise.resolve(null);
+  return new Promise((resolve, reject) => {
+    // The chunks are copied into one buffer, because a list of one-byte chunks would cost far more than its content.
+    let buffer: Uint8Array = new Uint8Array();
+    let length = 0;
+    const release = (): void => {
+      buffer = new Uint8Array();
+      reservation.resize(0);
+    };
+    const fail = (error: Error): void => {
+      incoming.off('data', append).pause();
+      release();
+      reject(error);
+    };
+    const reservation = budget.reserve(client, () => fail(evicted(budget)));
+    const append = (chunk: Uint8Array): void => {
+      const needed = length + chunk.length;
+      if (needed > limit.bytesMax) return fail(tooLarge(limit, null));
+      if (length === 0) buffer = chunk;
+      else {
+        if (needed > buffer.length) {
+          const grown = Buffer.allocUnsafe(Math.max(needed, Math.min(2 * needed, contentLength ?? limit.bytesMax)));
+          grown.set(buffer.subarray(0, length));
+          buffer = grown;
+        }
+        buffer.set(chunk, length);
+      }
+      length = needed;
+      if (length !== contentLength) reservation.resize(buffer.length);
+    };
+    const finish = (): void => {
+      // A stored value must not keep the unused part of the buffer alive.
+      const exact = length < buffer.length ? Buffer.from(buffer.subarray(0, length)) : buffer;
+      resolve(incoming.readableEnded ? exact : null);
+      release();
+    };
+    incoming.on('data', append).once('end', finish).once('error', fail).once('close', finish);
+  });
+}
+
+function tooLarge({ bytesMax, advice }: BodyLimit, announced: number | null): HttpError {
+  const size = announced === null ? '' : `(${announced} bytes)`;
+  const message = `Request body${size} too large, max size: ${bytesMax} bytes. ${advice}`;
+  return new HttpError(413, message.trimEnd(), { close: true });
+}
+
+function evicted({ bytesMax }: SharedBudget): HttpError {
+  const message = `Too many unfinished request bodies, max total size: ${bytesMax} bytes. Send the request again.`;
+  return new HttpError(429, message, { close: true });
+}

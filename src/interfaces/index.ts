@@ -1,0 +1,16 @@
+export type { AppendFile } from './append-file.ts';
+export { type Clock, sleep, type Timer } from './clock.ts';
+export type { DatagramNetwork, DatagramSocket } from './datagram.ts';
+export type * from './docker-engine.ts';
+export { EngineError } from './docker-engine.ts';
+export type { FileStore } from './file-store.ts';
+export type { HttpClient } from './http-client.ts';
+export { type Logger, type LogFields, type LogLevel, logLevels } from './logger.ts';
+export type { MetricLabels, Metrics } from './metrics.ts';
+export type { ProcessResult, ProcessRunner } from './process-runner.ts';
+export { type Random, shuffled } from './random.ts';
+export type { Endpoint, Stream, StreamEvents, StreamListener, StreamNetwork } from './stream.ts';
+export type { Disk, DiskFile } from './disk.ts';
+export type { TakenTerminal, Terminal, TerminalEvents } from './terminal.ts';
+export type { TlsClient, TlsServer, TlsStream } from './tls.ts';
+export { atOnce, inTurns, mapping, nextTurn, pacer, pieceMsMax, selecting, visitInTurns } from './time-slice.ts';

@@ -1,0 +1,359 @@
+/**
+ * The Docker Engine API over dockerode, which is loaded when an engine may be there (an agent without Docker never pays for
+ * it). Every request has a time limit and ends with its signal; every failure is an EngineError that says what to do.
+ * Each request takes its own connection: a daemon that was restarted never meets a stale one.
+ *
+ * Events and exec noise: a running check emits three events, and the engine remembers the last 256 of all kinds, so
+ * `since` alone loses a `die` behind 86 checks. A filter does not help, it is applied to what the buffer still holds.
+ * To subscribe, and once `onOpen` was called to list and compare, is the only way that loses nothing;
+ * test/engine/engine-port.test.ts proves it with 400 execs during a break.
+ */
+import { statSync } from 'node:fs';
+import type { IncomingMessage } from 'node:http';
+import type { Duplex } from 'node:stream';
+import {
+  type Clock,
+  type ContainerInspect,
+  type ContainerSummary,
+  type DockerEngine,
+  EngineError,
+  type EngineEvent,
+  type EngineInfo,
+  type EngineVersion,
+  type ExecOptions,
+  type ExecResult,
+  type ImageInspect,
+  type Logger,
+  type Metrics,
+  type NetworkInspect,
+  type Random,
+  type ServiceInspect,
+} from '../../interfaces/index.ts';
+import { hostPort } from '../../lib/index.ts';
+import type { EngineEndpoint } from './endpoint.ts';
+import { EventLines } from './events.ts';
+import { DockerExec, type EngineRequest, type EngineTransport } from './exec.ts';
+import { EngineAgent } from './http-agent.ts';
+
+/** An answer takes at most this long, ms: a loaded engine lists 1,000 containers in a few seconds. */
+export const engineRequestTimeoutMs = 30_000;
+/** Newest API version this was tested with; an engine's older one is used. */
+const apiVersionMax = '1.50';
+/**
+ * After this the subscription to events counts as accepted, ms: Podman 5.1 and 5.2 say so only with the first event, and
+ * on a quiet host that is hours away.
+ */
+export const acceptedMs = 1_000;
+
+/** The part of docker-modem (under dockerode) that does the work. */
+interface Modem {
+  dial(options: Readonly<Record<string, unknown>>, callback: (error: unknown, data: unknown) => void): void;
+}
+
+/** An engine that has answered. */
+interface Link {
+  readonly modem: Modem;
+  /** Before the path of each request: the endpoint's own, and the API version agreed on. */
+  readonly prefix: string;
+}
+
+export class DockerodeEngine implements DockerEngine, EngineTransport {
+  readonly #endpoint: EngineEndpoint;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #exec: DockerExec;
+  #link: Promise<Link> | undefined;
+  #departureTold = false;
+
+  constructor(options: {
+    readonly endpoint: EngineEndpoint;
+    readonly clock: Clock;
+    readonly random: Random;
+    readonly logger: Logger;
+    readonly metrics: Metrics;
+    /** Where processes of the host are looked for (tests give another folder). Default `/proc`. */
+    readonly procPath?: string;
+  }) {
+    this.#endpoint = options.endpoint;
+    this.#clock = options.clock;
+    this.#logger = options.logger;
+    this.#exec = new DockerExec({ ...options, transport: this });
+  }
+
+  get endpoint(): string {
+    return this.#endpoint.url;
+  }
+
+  version(signal?: AbortSignal): Promise<EngineVersion> {
+    return this.#get('/version', signal);
+  }
+
+  info(signal?: AbortSignal): Promise<EngineInfo> {
+    return this.#get('/info', signal);
+  }
+
+  async listContainers(options: { readonly all: boolean }, signal?: AbortSignal): Promise<readonly ContainerSummary[]> {
+    return this.#get('/containers/json?', signal, { all: options.all });
+  }
+
+  inspectContainer(id: string, signal?: AbortSignal): Promise<ContainerInspect> {
+    return this.#get(`/containers/${encodeURIComponent(id)}/json`, signal);
+  }
+
+  inspectImage(id: string, signal?: AbortSignal): Promise<ImageInspect> {
+    return this.#get(`/images/${encodeURIComponent(id)}/json`, signal);
+  }
+
+  inspectNetwork(id: string, signal?: AbortSignal): Promise<NetworkInspect> {
+    return this.#get(`/networks/${encodeURIComponent(id)}`, signal);
+  }
+
+  inspectService(id: string, signal?: AbortSignal): Promise<ServiceInspect> {
+    return this.#get(`/services/${encodeURIComponent(id)}`, signal);
+  }
+
+  exec(containerId: string, options: ExecOptions, signal?: AbortSignal): Promise<ExecResult> {
+    return this.#exec.run(containerId, options, signal);
+  }
+
+  async events(
+    options: { readonly since?: string; readonly types: readonly string[]; readonly events: readonly string[] },
+    handlers: { onOpen(): void; onEvent(event: EngineEvent): void },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const filters = {
+      ...(options.types.length === 0 ? {} : { type: options.types }),
+      ...(options.events.length === 0 ? {} : { event: options.events }),
+    };
+    const query = {
+      ...(options.since === undefined ? {} : { since: options.since }),
+      filters: JSON.stringify(filters),
+    };
+    await abortable(this.#connect(), signal);
+    const silent = this.#clock.after(acceptedMs, () => handlers.onOpen());
+    const request = { method: 'GET', path: '/events?', query, success: [200], timeoutMs: Infinity } as const;
+    const stream = await this.stream(request, signal).finally(() => silent.cancel());
+    handlers.onOpen();
+    const lines = new EventLines();
+    try {
+      for await (const chunk of stream as AsyncIterable<Uint8Array>) {
+        for (const event of lines.push(chunk)) {
+          signal.throwIfAborted();
+          handlers.onEvent(event);
+        }
+      }
+    } catch (error) {
+      signal.throwIfAborted();
+      throw this.#explain(error);
+    } finally {
+      stream.destroy();
+    }
+  }
+
+  async request(request: EngineRequest, signal?: AbortSignal): Promise<unknown> {
+    const { data, release } = await this.#dial(request, signal, false, false);
+    release();
+    return data;
+  }
+
+  async stream(request: EngineRequest, signal: AbortSignal, upgrade = false): Promise<IncomingMessage | Duplex> {
+    const { data, release } = await this.#dial(request, signal, true, upgrade);
+    const stream = data as IncomingMessage | Duplex;
+    stream.once('close', release);
+    return stream;
+  }
+
+  #get<T>(path: string, signal: AbortSignal | undefined, query: Readonly<Record<string, unknown>> = {}): Promise<T> {
+    return this.request({ method: 'GET', path, query, success: [200] }, signal) as Promise<T>;
+  }
+
+  async #dial(
+    request: EngineRequest,
+    signal: AbortSignal | undefined,
+    isStream: boolean,
+    upgrade: boolean,
+  ): Promise<{ data: unknown; release: () => void }> {
+    const link = await abortable(this.#connect(), signal);
+    return this.#dialWith(link, request, signal, isStream, upgrade);
+  }
+
+  #dialWith(
+    { modem, prefix }: Link,
+    request: EngineRequest,
+    signal: AbortSignal | undefined,
+    isStream: boolean,
+    upgrade: boolean,
+  ): Promise<{ data: unknown; release: () => void }> {
+    const timeoutMs = request.timeoutMs ?? engineRequestTimeoutMs;
+    const cancel = new AbortController();
+    const onAbort = (): void => cancel.abort(signal?.reason);
+    signal?.addEventListener('abort', onAbort, { once: true });
+    const release = (): void => signal?.removeEventListener('abort', onAbort);
+    return new Promise((resolve, reject) => {
+      const fail = (error: unknown): void => {
+        timer?.cancel();
+        release();
+        reject(signal?.aborted ? (signal.reason as Error) : this.#explain(error));
+      };
+      const onTimeout = (): void => {
+        const what = `${request.method} ${request.path.split('?')[0]}`;
+        const error = new EngineError(
+          `the Docker engine at ${this.endpoint} did not answer ${what} within ${timeoutMs / 1000} s; see whether it hangs: docker ps`,
+          undefined,
+        );
+        cancel.abort(error);
+        fail(error);
+      };
+      const timer = timeoutMs === Infinity ? undefined : this.#clock.after(timeoutMs, onTimeout);
+      // dockerode does not report a connection that ends within an answer; the abort does.
+      cancel.signal.addEventListener('abort', () => fail(cancel.signal.reason), { once: true });
+      modem.dial(
+        {
+          path: `${prefix}${request.path}`,
+          method: request.method,
+          abortSignal: cancel.signal,
+          isStream,
+          ...(upgrade ? { hijack: true, openStdin: true } : {}),
+          allowEmpty: request.method === 'POST',
+          statusCodes: Object.fromEntries(request.success.map((status) => [status, true])),
+          options: { ...request.query, ...request.body },
+        },
+        (error, data) => {
+          if (error) {
+            fail(error);
+            return;
+          }
+          timer?.cancel();
+          resolve({ data, release });
+        },
+      );
+    });
+  }
+
+  /** The link, with the API version agreed; agreed anew after the engine could not be reached. */
+  #connect(): Promise<Link> {
+    this.#link ??= this.#open().catch((error: unknown) => {
+      this.#link = undefined;
+      throw error;
+    });
+    return this.#link;
+  }
+
+  async #open(): Promise<Link> {
+    const endpoint = this.#endpoint;
+    if (endpoint.departure !== undefined && !this.#departureTold) {
+      this.#departureTold = true;
+      this.#logger.warn('this is not the engine of the docker command; set DOCKER_HOST to say which one is meant', {
+        engine: endpoint.url,
+        reason: endpoint.departure,
+      });
+    }
+    if (endpoint.kind === 'unix' && isMissing(endpoint.socketPath)) {
+      throw this.#explain(Object.assign(new Error(`connect ENOENT ${endpoint.socketPath}`), { code: 'ENOENT' }));
+    }
+    const { default: Dockerode } = await import('dockerode');
+    const base = endpoint.kind === 'unix' ? '' : endpoint.basePath;
+    const options = {
+      // Whatever the endpoint: who connects is the agent, and only for a socket the address is left alone.
+      socketPath: endpoint.kind === 'unix' ? endpoint.socketPath : endpoint.url,
+      protocol: 'http',
+      agent: new EngineAgent(endpoint),
+      headers: endpoint.kind === 'unix' ? {} : { Host: hostPort(endpoint.host, endpoint.port) },
+    };
+    const modem = withoutDockerHost(
+      () => new Dockerode(options as ConstructorParameters<typeof Dockerode>[0]).modem as unknown as Modem,
+    );
+    const probe = { method: 'GET', path: '/version', success: [200] } as const;
+    const asked = await this.#dialWith({ modem, prefix: base }, probe, undefined, false, false);
+    const { ApiVersion = apiVersionMax } = asked.data as EngineVersion;
+    return { modem, prefix: `${base}/v${lowerVersion(ApiVersion, apiVersionMax)}` };
+  }
+
+  /** Any failure as an EngineError that says what to do. */
+  #explain(error: unknown): EngineError {
+    if (error instanceof EngineError) return error;
+    const { statusCode, json, code, message } = error as {
+      statusCode?: number;
+      json?: { message?: string } | null;
+      code?: string;
+      message: string;
+    };
+    if (statusCode !== undefined) {
+      return new EngineError((json?.message ?? message).trim(), statusCode, { cause: error });
+    }
+    this.#link = undefined;
+    return new EngineError(connectionAdvice(this.#endpoint, code, message), undefined, { cause: error });
+  }
+}
+
+/** Settles as `promise`, or rejects with the signal's reason when that comes first. */
+function abortable<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (signal === undefined) return promise;
+  return new Promise((resolve, reject) => {
+    const onAbort = (): void => reject(signal.reason as Error);
+    if (signal.aborted) onAbort();
+    signal.addEventListener('abort', onAbort, { once: true });
+    promise.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort));
+  });
+}
+
+/**
+ * dockerode's constructor reads DOCKER_HOST, and then certificates that need not exist; what was decided is given to it
+ * whole. It runs within one turn, so nobody else sees the variable gone.
+ */
+function withoutDockerHost<T>(make: () => T): T {
+  const host = process.env['DOCKER_HOST'];
+  delete process.env['DOCKER_HOST'];
+  try {
+    return make();
+  } finally {
+    if (host !== undefined) process.env['DOCKER_HOST'] = host;
+  }
+}
+
+/** `1.9` < `1.41`. */
+function lowerVersion(a: string, b: string): string {
+  const minor = (version: string): number => Number(version.split('.')[1] ?? 0);
+  return minor(a) < minor(b) ? a : b;
+}
+
+/** What went wrong with the connection, and what to do about it. */
+export function connectionAdvice(endpoint: EngineEndpoint, code: string | undefined, message: string): string {
+  const { url } = endpoint;
+  if (endpoint.kind === 'unix') {
+    if (code === 'ENOENT') {
+      return `no Docker engine at ${url}: there is no such socket. Start Docker, or mount the socket's directory into this container, or set DOCKER_HOST`;
+    }
+    if (code === 'EACCES' || code === 'EPERM') {
+      return `permission denied at ${url}: run with the socket's group (docker run --group-add ${groupOf(endpoint.socketPath)} …, or on the host sudo usermod -aG docker $USER and a new login) or as root`;
+    }
+    if (code === 'ECONNREFUSED') {
+      return `the Docker engine at ${url} refuses connections: its daemon does not run, or it made a new socket file after this one was mounted (then restart this container, and mount the directory instead of the file)`;
+    }
+  } else if (code === 'ECONNREFUSED' || code === 'ENOTFOUND' || code === 'EHOSTUNREACH' || code === 'ETIMEDOUT') {
+    return `no Docker engine at ${url}: ${message}. See whether DOCKER_HOST is right and the engine listens there`;
+  } else if (
+    /certificate|TLS|SSL/i.test(message) ||
+    /^(ERR_TLS|ERR_SSL|UNABLE_TO|DEPTH_ZERO|SELF_SIGNED|CERT_)/.test(code ?? '')
+  ) {
+    return `no TLS connection to the Docker engine at ${url}: ${message}. See DOCKER_TLS_VERIFY and the ca.pem, cert.pem and key.pem in DOCKER_CERT_PATH`;
+  }
+  return `the connection to the Docker engine at ${url} failed: ${message}`;
+}
+
+/** Whether nothing is there; what may not be looked at may be there. */
+function isMissing(path: string): boolean {
+  try {
+    return statSync(path, { throwIfNoEntry: false }) === undefined;
+  } catch {
+    return false;
+  }
+}
+
+function groupOf(path: string): string {
+  try {
+    return String(statSync(path).gid);
+  } catch {
+    return `$(stat -c %g ${path})`;
+  }
+}

@@ -1,0 +1,63 @@
+/**
+ * Reads every source of a configuration anew (flags, files, facts of this host) into one: the agent at its start and at
+ * a reload, and the commands that read configuration files.
+ */
+import { existsSync, readFileSync, statSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { type AgentFlags, ConfigError, configFormatOf, type LoadedConfig, loadingConfig } from '../../config/index.ts';
+import { atOnce } from '../../interfaces/index.ts';
+import type { InterfaceAddress } from '../../model/index.ts';
+import { idleInterfaces } from '../net/idle-interfaces.ts';
+import { findDefaultInterface, listInterfaces } from '../net/interfaces.ts';
+import { readingConfigFiles } from './config-files.ts';
+
+/**
+ * @param paths files and directories, in the order in which they count.
+ * @throws ConfigError
+ */
+export function readConfig(flags: AgentFlags, paths: readonly string[]): LoadedConfig {
+  return atOnce(readingConfig(flags, paths));
+}
+
+/** The same as work for turns, for an agent that goes on meanwhile. */
+export function* readingConfig(flags: AgentFlags, paths: readonly string[]): Generator<void, LoadedConfig> {
+  const format = flags['config-format'];
+  const known = format === undefined || format === '' ? undefined : configFormatOf(`x.${format}`);
+  if (format && known === undefined)
+    throw new ConfigError(`-config-format cannot be "${format}". Use json, hcl or yaml`);
+  const { files, warnings } = yield* readingConfigFiles(paths, known);
+  const defaultInterface = findDefaultInterface();
+  const loaded = yield* loadingConfig({
+    flags,
+    files,
+    environmentFragments: (flags['hcl-env'] ?? []).map(readEnvironmentFragment),
+    host: {
+      hostname: hostname(),
+      // Few configurations ask for them.
+      get interfaces() {
+        return interfacesOfTemplates();
+      },
+      ...(defaultInterface === undefined ? {} : { defaultInterface }),
+      isOtherThanDirectory: (path) => existsSync(path) && !statSync(path).isDirectory(),
+    },
+  });
+  return { ...loaded, warnings: [...warnings, ...loaded.warnings] };
+}
+
+function readEnvironmentFragment(name: string): { readonly path: string; readonly text: string } {
+  const text = process.env[name];
+  if (text === undefined) throw new ConfigError(`-hcl-env: the environment variable ${name} is not set`);
+  return { path: `$${name}`, text };
+}
+
+/** Also those that cannot be advertised, but listened on. */
+function interfacesOfTemplates(): readonly InterfaceAddress[] {
+  const listed = listInterfaces();
+  try {
+    const [routes, trie] = ['route', 'fib_trie'].map((name) => readFileSync(`/proc/net/${name}`, 'utf8'));
+    return [...listed, ...idleInterfaces(routes!, trie!, listed)];
+  } catch {
+    // Not on Linux.
+    return listed;
+  }
+}

@@ -1,0 +1,121 @@
+/** The {@link FileStore} on a real directory: write beside, sync, rename. */
+import { mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { decodeText } from '../../codec/index.ts';
+import type { FileStore } from '../../interfaces/index.ts';
+
+const fileMode = 0o600;
+const directoryMode = 0o700;
+/** Directories that files are written to; what a crash left half written is removed from them. */
+const directories = ['', 'services', 'checks', 'checks/state'] as const;
+/** Files under way: the process and a number keep writers apart. */
+const temporaryName = /\.\d+\.\d+\.tmp$/;
+
+function isMissing(error: unknown): boolean {
+  return (error as NodeJS.ErrnoException).code === 'ENOENT';
+}
+
+/** People write some of these files. What is damaged is for its reader to tell. */
+function textOf(bytes: Buffer): string {
+  try {
+    return decodeText(bytes);
+  } catch {
+    return bytes.toString('utf8');
+  }
+}
+
+/** With its parents. Node's own way to do that never ends where nothing can be made, as below /proc. */
+async function makeDirectory(path: string): Promise<void> {
+  try {
+    await mkdir(path, { mode: 0o755 });
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EEXIST') return;
+    const parent = dirname(path);
+    if (!isMissing(error) || (await stat(parent).catch(() => undefined)) !== undefined) throw error;
+    await makeDirectory(parent);
+    await makeDirectory(path);
+  }
+}
+
+/**
+ * Creates the data directory unless it exists.
+ * @throws Error `data_dir "F" is not a directory`, or the system's error with the path.
+ */
+export async function createDataDirectory(root: string): Promise<void> {
+  const found = await stat(root).catch((error: unknown) => {
+    if (isMissing(error)) return undefined;
+    throw error;
+  });
+  if (found && !found.isDirectory()) throw new Error(`data_dir "${root}" is not a directory`);
+  if (!found) await makeDirectory(resolve(root));
+}
+
+/**
+ * Opens (and creates) the data directory.
+ * @throws Error `data_dir "F" is not a directory`, or the system's error with the path.
+ */
+export async function openDataDirectory(root: string): Promise<FileStore> {
+  await createDataDirectory(root);
+  await Promise.all(directories.map((directory) => removeLeftOver(join(root, directory))));
+  let temporaryCount = 0;
+  return {
+    async read(path) {
+      try {
+        return textOf(await readFile(join(root, path)));
+      } catch (error) {
+        if (isMissing(error)) return undefined;
+        throw error;
+      }
+    },
+    async write(path, text, { sync }) {
+      const target = join(root, path);
+      const directory = dirname(target);
+      await mkdir(directory, { recursive: true, mode: directoryMode });
+      const temporary = `${target}.${process.pid}.${++temporaryCount}.tmp`;
+      try {
+        const file = await open(temporary, 'w', fileMode);
+        try {
+          await file.writeFile(text);
+          if (sync) await file.sync();
+        } finally {
+          await file.close();
+        }
+        await rename(temporary, target);
+      } catch (error) {
+        // A full disk shall not get fuller.
+        await rm(temporary, { force: true }).catch(() => undefined);
+        throw error;
+      }
+      if (sync) {
+        const handle = await open(directory, 'r');
+        try {
+          await handle.sync();
+        } finally {
+          await handle.close();
+        }
+      }
+    },
+    async remove(path) {
+      await rm(join(root, path), { force: true });
+    },
+    async list(directory) {
+      try {
+        const entries = await readdir(join(root, directory), { withFileTypes: true });
+        return entries
+          .filter((entry) => entry.isFile() && !entry.name.endsWith('.tmp'))
+          .map((entry) => entry.name)
+          .sort();
+      } catch (error) {
+        if (isMissing(error)) return [];
+        throw error;
+      }
+    },
+  };
+}
+
+/** Files that a crash left half written. Those that cannot be removed are in nobody's way. */
+async function removeLeftOver(directory: string): Promise<void> {
+  const names = await readdir(directory).catch(() => []);
+  const leftOver = names.filter((name) => temporaryName.test(name));
+  await Promise.all(leftOver.map((name) => rm(join(directory, name), { force: true }).catch(() => undefined)));
+}

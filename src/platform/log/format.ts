@@ -1,0 +1,85 @@
+/**
+ * The text form of a log line, made from the JSON that pino writes. People and log shippers already parse these lines,
+ * so the spacing and the quoting (only around white space, without escapes) are those of the agents they know.
+ */
+import type { LogLevel } from '../../interfaces/index.ts';
+
+/** Names of the JSON form, beside those of the fields. */
+export const lineKeys = {
+  level: '@level',
+  message: '@message',
+  name: '@module',
+  time: '@timestamp',
+} as const;
+
+/** Padded to seven characters with the brackets, so that names stand in one column. */
+const levelWords: Readonly<Record<LogLevel, string>> = {
+  trace: '[TRACE]',
+  debug: '[DEBUG]',
+  info: '[INFO] ',
+  warn: '[WARN] ',
+  error: '[ERROR]',
+};
+
+/** ANSI colours of the level word on a terminal: grey, white, blue, yellow, red. */
+const levelColours: Readonly<Record<LogLevel, string>> = {
+  trace: '90',
+  debug: '37',
+  info: '34',
+  warn: '33',
+  error: '31',
+};
+
+/** Of a time in text: down to milliseconds. */
+const timeLength = '2026-11-20T10:14:02.104'.length;
+
+/**
+ * Control characters except tab, and Unicode line separators. They come from container labels, HTTP bodies and the like,
+ * and must neither control the reader's terminal nor start a new log line.
+ */
+// oxlint-disable-next-line no-control-regex -- finding control characters is the purpose
+const controlCharacters = /[\u0000-\u0008\u000a-\u001f\u007f-\u009f\u2028\u2029]/g;
+
+function withoutControls(text: string): string {
+  return text.replaceAll(controlCharacters, (char) => {
+    if (char === '\n') return '\\n';
+    const code = char.charCodeAt(0);
+    return code > 0xff ? `\\u${code.toString(16)}` : `\\x${code.toString(16).padStart(2, '0')}`;
+  });
+}
+
+/** A line of JSON as `2026-…Z [INFO]  agent.http: message: key=value`, without line feed. */
+export function textLine(json: string, options: { readonly color: boolean }): string {
+  const {
+    [lineKeys.level]: level,
+    [lineKeys.message]: message,
+    [lineKeys.name]: name,
+    [lineKeys.time]: time,
+    ...fields
+  } = JSON.parse(json) as Record<string, unknown> & Record<(typeof lineKeys)[keyof typeof lineKeys], string>;
+  const word = levelWords[level as LogLevel];
+  const shown = options.color ? `\u001b[${levelColours[level as LogLevel]}m${word}\u001b[0m` : word;
+  let line = `${time.slice(0, timeLength)}Z ${shown} ${name}: ${withoutControls(message)}`;
+  let separator = ': ';
+  for (const [key, value] of Object.entries(fields)) {
+    line += `${separator}${withoutControls(key)}=${Array.isArray(value) ? `[${value.map(quoted).join(', ')}]` : quoted(value)}`;
+    separator = ' ';
+  }
+  return line;
+}
+
+function quoted(value: unknown): string {
+  const text = plainText(value);
+  return /[ \t\n]/.test(text) ? `"${withoutControls(text)}"` : withoutControls(text);
+}
+
+function plainText(value: unknown): string {
+  if (value === null) return '<nil>';
+  return typeof value === 'string' ? value : JSON.stringify(value);
+}
+
+/** Microseconds, where the clock has them. */
+export function lineTime(wallMs: number): string {
+  const microseconds = Math.min(999, Math.round((wallMs - Math.floor(wallMs)) * 1000));
+  return `${new Date(wallMs).toISOString().slice(0, -1)}${String(microseconds).padStart(3, '0')}Z`;
+}

@@ -1,0 +1,304 @@
+/**
+ * The real logger. pino writes each line once, as JSON; from here it goes to several places (stdout, the log file, readers
+ * of `/v1/agent/monitor`), as it is or in the text form. Every module has its own child of one pino. Their level is that of
+ * the most talkative place, so a line that nobody reads is never made; each place then takes from its own level up.
+ */
+import { type DestinationStream, type Logger as Pino, pino } from 'pino';
+import { type Clock, type Logger, type LogFields, type LogLevel, logLevels } from '../../interfaces/index.ts';
+import { safeFields, safeText } from './field-values.ts';
+import { type LogFile, type LogFileOptions, openLogFile } from './file.ts';
+import { lineKeys, lineTime, textLine } from './format.ts';
+
+/** Lines that may wait for one monitor reader within a turn of the event loop; further ones are dropped and counted. */
+export const monitorLinesMax = 512;
+
+/** On stdout and in the log file lines stand behind four blanks, under the banner; not on the monitor stream. */
+const margin = '    ';
+
+/** Name of the root logger, as in Consul. */
+const rootName = 'agent';
+
+export interface LogStdout {
+  /** Returns `'dropped'`, or throws, if the line is lost. */
+  write(text: string): unknown;
+  readonly isTTY?: boolean;
+}
+
+export interface LoggerOptions {
+  readonly level: LogLevel;
+  /** `log_json`: one JSON object a line instead of text. */
+  readonly json: boolean;
+  readonly stdout: LogStdout;
+  readonly clock: Clock;
+  readonly file?: LogFileOptions;
+  /** Colour of the level word; by default on a terminal, unless `NO_COLOR` is set and not empty. */
+  readonly color?: boolean;
+  /** Runs a function soon, outside the caller's stack; `setImmediate` unless a test says otherwise. */
+  readonly defer?: (callback: () => void) => void;
+}
+
+export interface MonitorOptions {
+  readonly level: LogLevel;
+  readonly json: boolean;
+}
+
+export interface LogSystem {
+  /** The logger named `agent`. */
+  readonly logger: Logger;
+  readonly level: () => LogLevel;
+  /** Changes the level of stdout and file, at once and for all named loggers (`log_level` on reload). */
+  readonly setLevel: (level: LogLevel) => void;
+  /**
+   * Streams lines at `level` and above, whatever the level of stdout, until the returned function is called. `onLine`
+   * gets the line without blanks before it and line feed behind it; it may return false for "not taken". Lines not
+   * taken, or beyond `monitorLinesMax` in one turn, are dropped; their number is logged when the reader leaves.
+   */
+  readonly subscribe: (options: MonitorOptions, onLine: (line: string) => unknown) => () => void;
+  /** Names secrets of the agent, asked for at every line: they are blacked out wherever they appear. */
+  readonly hide: (secrets: () => readonly string[]) => void;
+  /** Delivers what monitor readers still have to get; stdout and file are never behind. */
+  readonly flush: () => void;
+  /** Flushes and closes the log file; later lines go to stdout only. */
+  readonly close: () => void;
+}
+
+interface Subscriber {
+  readonly level: LogLevel;
+  readonly rank: number;
+  readonly json: boolean;
+  readonly onLine: (line: string) => unknown;
+  waiting: string[];
+  scheduled: boolean;
+  dropped: number;
+}
+
+/** pino's number of a level: the higher, the worse. */
+const rankOf = (level: LogLevel): number => pino.levels.values[level]!;
+
+/** Opens the log. @throws Error when the log file cannot be opened. */
+export function createLogger(options: LoggerOptions): LogSystem {
+  const hub = new LogHub(options);
+  return {
+    logger: hub.logger(rootName),
+    level: () => hub.level,
+    setLevel: (level) => hub.setLevel(level),
+    subscribe: (monitor, onLine) => hub.subscribe(monitor, onLine),
+    hide: (secrets) => hub.hide(secrets),
+    flush: () => hub.flush(),
+    close: () => hub.close(),
+  };
+}
+
+/** What pino writes to. */
+class LogHub implements DestinationStream {
+  /** Makes pino say what it writes, in {@link lastLevel}. */
+  readonly [pino.symbols.needsMetadataGsym] = true;
+  lastLevel = 0;
+  level: LogLevel;
+  secrets: () => readonly string[] = () => [];
+  readonly #root: Pino;
+  /** By full name; modules are few and name themselves. */
+  readonly #loggers = new Map<string, NamedLogger>();
+  readonly #json: boolean;
+  readonly #color: boolean;
+  readonly #stdout: LogStdout;
+  readonly #defer: (callback: () => void) => void;
+  readonly #subscribers = new Set<Subscriber>();
+  #droppedLines = 0;
+  #file: LogFile | undefined;
+
+  constructor(options: LoggerOptions) {
+    const { clock } = options;
+    this.level = options.level;
+    this.#json = options.json;
+    this.#color = options.color ?? (options.stdout.isTTY === true && !process.env['NO_COLOR']);
+    this.#stdout = options.stdout;
+    this.#defer = options.defer ?? setImmediate;
+    this.#file = options.file === undefined ? undefined : openLogFile(options.file, clock);
+    this.#root = pino(
+      {
+        level: options.level,
+        base: null,
+        messageKey: lineKeys.message,
+        timestamp: () => `,"${lineKeys.time}":"${lineTime(clock.wallMs())}"`,
+        formatters: { level: (label) => ({ [lineKeys.level]: label }) },
+      },
+      this,
+    );
+  }
+
+  logger(name: string): Logger {
+    let logger = this.#loggers.get(name);
+    if (logger === undefined) {
+      logger = new NamedLogger(this, name, this.#root.child({ [lineKeys.name]: name }, { level: this.#lowest }));
+      this.#loggers.set(name, logger);
+    }
+    return logger;
+  }
+
+  setLevel(level: LogLevel): void {
+    this.level = level;
+    this.#followLevels();
+  }
+
+  hide(secrets: () => readonly string[]): void {
+    this.secrets = secrets;
+  }
+
+  /** Takes a line from pino. */
+  write(line: string): void {
+    const rank = this.lastLevel;
+    const json = line.trimEnd();
+    let text: string | undefined;
+    const plain = (asJson: boolean): string => (asJson ? json : (text ??= textLine(json, { color: false })));
+
+    let isWritten = false;
+    if (rank >= rankOf(this.level)) {
+      const own = this.#color && !this.#json ? textLine(json, { color: true }) : plain(this.#json);
+      isWritten = this.#writeToStdout(`${margin}${own}\n`);
+      this.#file?.write(`${margin}${plain(this.#json)}\n`);
+    }
+    for (const subscriber of this.#subscribers) {
+      if (rank >= subscriber.rank) this.#enqueue(subscriber, plain(subscriber.json));
+    }
+    if (isWritten && this.#droppedLines > 0) this.#reportDroppedLines();
+  }
+
+  #writeToStdout(line: string): boolean {
+    try {
+      if (this.#stdout.write(line) !== 'dropped') return true;
+    } catch {
+      // The log file and the monitor readers still get the line.
+    }
+    this.#droppedLines++;
+    return false;
+  }
+
+  #reportDroppedLines(): void {
+    const count = this.#droppedLines;
+    this.#droppedLines = 0;
+    this.logger(rootName).warn('Dropped log lines because standard output was not writable', { dropped_count: count });
+  }
+
+  subscribe(options: MonitorOptions, onLine: (line: string) => unknown): () => void {
+    const subscriber: Subscriber = {
+      level: options.level,
+      rank: rankOf(options.level),
+      json: options.json,
+      onLine,
+      waiting: [],
+      scheduled: false,
+      dropped: 0,
+    };
+    this.#subscribers.add(subscriber);
+    this.#followLevels();
+    return () => {
+      if (!this.#subscribers.delete(subscriber)) return;
+      this.#followLevels();
+      if (subscriber.dropped === 0) return;
+      this.logger(rootName).warn('Dropped logs during monitor request', { dropped_count: subscriber.dropped });
+    };
+  }
+
+  flush(): void {
+    for (const subscriber of this.#subscribers) this.#drain(subscriber);
+  }
+
+  close(): void {
+    this.flush();
+    this.#file?.close();
+    this.#file = undefined;
+  }
+
+  /** Not delivered at once: a reader that logs while it writes would otherwise call itself. */
+  #enqueue(subscriber: Subscriber, line: string): void {
+    if (subscriber.waiting.length >= monitorLinesMax) {
+      subscriber.dropped++;
+      return;
+    }
+    subscriber.waiting.push(line);
+    if (subscriber.scheduled) return;
+    subscriber.scheduled = true;
+    this.#defer(() => this.#drain(subscriber));
+  }
+
+  #drain(subscriber: Subscriber): void {
+    const lines = subscriber.waiting;
+    subscriber.waiting = [];
+    subscriber.scheduled = false;
+    for (const line of lines) {
+      if (!this.#subscribers.has(subscriber)) return;
+      try {
+        if (subscriber.onLine(line) === false) subscriber.dropped++;
+      } catch {
+        subscriber.dropped++;
+      }
+    }
+  }
+
+  /** The level of the most talkative place. */
+  get #lowest(): LogLevel {
+    const levels = [this.level, ...[...this.#subscribers].map(({ level }) => level)];
+    return logLevels.find((level) => levels.includes(level))!;
+  }
+
+  #followLevels(): void {
+    const level = this.#lowest;
+    for (const logger of this.#loggers.values()) logger.setLevel(level);
+  }
+}
+
+/** One module's child of pino behind the port, which has the message first. */
+class NamedLogger implements Logger {
+  readonly #hub: LogHub;
+  readonly #name: string;
+  readonly #pino: Pino;
+
+  constructor(hub: LogHub, name: string, child: Pino) {
+    this.#hub = hub;
+    this.#name = name;
+    this.#pino = child;
+  }
+
+  setLevel(level: LogLevel): void {
+    this.#pino.level = level;
+  }
+
+  trace(message: string, fields?: LogFields): void {
+    this.#log('trace', message, fields);
+  }
+
+  debug(message: string, fields?: LogFields): void {
+    this.#log('debug', message, fields);
+  }
+
+  info(message: string, fields?: LogFields): void {
+    this.#log('info', message, fields);
+  }
+
+  warn(message: string, fields?: LogFields): void {
+    this.#log('warn', message, fields);
+  }
+
+  error(message: string, fields?: LogFields): void {
+    this.#log('error', message, fields);
+  }
+
+  wants(level: LogLevel): boolean {
+    return this.#pino.isLevelEnabled(level);
+  }
+
+  named(name: string): Logger {
+    return this.#hub.logger(`${this.#name}.${name}`);
+  }
+
+  #log(level: LogLevel, message: string, fields: LogFields | undefined): void {
+    if (!this.#pino.isLevelEnabled(level)) return;
+    try {
+      const secrets = this.#hub.secrets();
+      this.#pino[level](fields === undefined ? null : safeFields(fields, secrets), safeText(message, secrets));
+    } catch {
+      // A lost line must not fail the operation that logged it, and there is no other place to report it.
+    }
+  }
+}

@@ -1,0 +1,69 @@
+/** Where figures go: kept for whoever asks, and sent where the configuration says. */
+import { hostname } from 'node:os';
+import type { Config } from '../../config/index.ts';
+import type { Clock, Logger } from '../../interfaces/index.ts';
+import { startRuntimeMetrics } from './runtime.ts';
+import { createMetrics } from './sink.ts';
+import { createStatsdOutlet, openStatsdSocket, openStatsiteSocket } from './statsd.ts';
+
+export interface Telemetry {
+  readonly system: ReturnType<typeof createMetrics>;
+  stop(): void;
+}
+
+interface StatsdConnection {
+  readonly outlet: ReturnType<typeof createStatsdOutlet>;
+  close(): void;
+}
+
+/** Begins to measure this process. */
+export function openTelemetry(config: Config['telemetry'], clock: Clock, logger: Logger): Telemetry {
+  const { metricsPrefix, disableHostname, allowedPrefixes, blockedPrefixes, filterDefault, prometheusRetentionMs } =
+    config;
+  const runtime = startRuntimeMetrics();
+  const statsd = openStatsd(config, clock);
+  const system = createMetrics({
+    clock,
+    logger,
+    prefix: metricsPrefix,
+    // As the peer: host names only where metrics of several hosts come together.
+    hostName: disableHostname || (statsd.length === 0 && prometheusRetentionMs <= 0) ? null : hostname(),
+    prefixFilter: [...allowedPrefixes.map((name) => `+${name}`), ...blockedPrefixes.map((name) => `-${name}`)],
+    filterDefault,
+    prometheusRetentionMs,
+    outlets: statsd.map(({ outlet }) => outlet),
+    collect: runtime.collect,
+    prometheusProcess: runtime.prometheusProcess,
+  });
+  return {
+    system,
+    stop: () => {
+      system.stop();
+      runtime.stop();
+      for (const connection of statsd) connection.close();
+    },
+  };
+}
+
+function openStatsd(config: Config['telemetry'], clock: Clock): readonly StatsdConnection[] {
+  const { statsdAddress, statsiteAddress, dogstatsdAddress, dogstatsdTags } = config;
+  const open = (
+    address: string,
+    openSocket: typeof openStatsdSocket,
+    dogTags?: readonly string[],
+  ): readonly StatsdConnection[] => {
+    if (address === '') return [];
+    const socket = openSocket(address);
+    const outlet = createStatsdOutlet({
+      clock,
+      send: (datagram) => socket.send(datagram),
+      ...(dogTags === undefined ? {} : { dogTags }),
+    });
+    return [{ outlet, close: () => socket.close() }];
+  };
+  return [
+    ...open(statsdAddress, openStatsdSocket),
+    ...open(statsiteAddress, openStatsiteSocket),
+    ...open(dogstatsdAddress, openStatsdSocket, dogstatsdTags),
+  ];
+}

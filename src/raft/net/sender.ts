@@ -1,0 +1,148 @@
+/**
+ * Requests to other servers. The core names entries and snapshots; here they are read, and requests to one server leave
+ * in the order in which the core made them, however long reading takes.
+ */
+import type { Logger } from '../../interfaces/index.ts';
+import { encodeConfiguration, encodePeers } from '../configuration.ts';
+import type { Outgoing, RaftEvent } from '../core/actions.ts';
+import { entryBytes, type LogEntry } from '../log-entry.ts';
+import { type InstallSnapshotRequest, protocolVersion, type RaftRequest } from '../messages.ts';
+import type { LogStore, SnapshotStore } from '../storage/stores.ts';
+import { type RaftPeer, type RaftTransport, UnsupportedRequest } from './transport.ts';
+
+/**
+ * The entries of one request, in bytes. A follower refuses requests above 64 MiB, so it could never catch up with a run
+ * of large entries that were all sent together.
+ */
+const entriesBytesMax = 48 * 1024 * 1024;
+
+export interface SenderOptions {
+  /** `ip:port` of this server, as the others know it. */
+  readonly address: string;
+  readonly log: LogStore;
+  readonly snapshots: SnapshotStore;
+  readonly transport: RaftTransport;
+  readonly logger: Logger;
+  /** Tells the core what came of a request: exactly one `response` or `failed` each. */
+  readonly tell: (event: RaftEvent) => void;
+}
+
+export class Sender {
+  readonly #options: SenderOptions;
+  /** Of each server, the last request that had entries to read. */
+  readonly #reading = new Map<string, Promise<void>>();
+  #isStopped = false;
+
+  constructor(options: SenderOptions) {
+    this.#options = options;
+  }
+
+  send(requestId: number, to: RaftPeer, message: Outgoing): void {
+    const { logger, tell } = this.#options;
+    const failed = (error: unknown): void => {
+      logger.debug('raft request failed', { rpc: message.rpc, peer: to.id, address: to.address, error });
+      tell({ kind: 'failed', requestId, unsupported: error instanceof UnsupportedRequest });
+    };
+    if (message.rpc === 'appendEntries' && message.through > message.prev.index) {
+      const before = this.#reading.get(to.id) ?? Promise.resolve();
+      const sent = before.then(async () => {
+        try {
+          const entries = await this.#readEntries(message.prev.index + 1, message.through);
+          this.#call(requestId, to, this.#appendRequest(message, entries), failed, entries.at(-1)?.Index);
+        } catch (error) {
+          failed(error);
+        }
+      });
+      this.#reading.set(to.id, sent);
+      return;
+    }
+    switch (message.rpc) {
+      case 'appendEntries':
+        this.#call(requestId, to, this.#appendRequest(message, message.heartbeat ? null : []), failed);
+        break;
+      case 'installSnapshot':
+        void this.#sendSnapshot(requestId, to, message.term).catch(failed);
+        break;
+      case 'timeoutNow':
+        this.#call(requestId, to, { rpc: 'timeoutNow', request: { ProtocolVersion: protocolVersion } }, failed);
+        break;
+      case 'requestVote':
+      case 'requestPreVote':
+        this.#call(requestId, to, message, failed);
+        break;
+    }
+  }
+
+  /** Nothing leaves any more. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  #appendRequest(
+    message: Extract<Outgoing, { rpc: 'appendEntries' }>,
+    entries: readonly LogEntry[] | null,
+  ): RaftRequest {
+    return {
+      rpc: 'appendEntries',
+      request: {
+        Entries: entries,
+        Leader: this.#options.address,
+        LeaderCommitIndex: message.commitIndex,
+        PrevLogEntry: message.prev.index,
+        PrevLogTerm: message.prev.term,
+        ProtocolVersion: protocolVersion,
+        Term: message.term,
+      },
+    };
+  }
+
+  /** Reads at least one entry, and stops early at {@link entriesBytesMax}. */
+  async #readEntries(from: number, through: number): Promise<readonly LogEntry[]> {
+    const { log } = this.#options;
+    const all: LogEntry[] = [];
+    let bytes = 0;
+    while (from + all.length <= through) {
+      for (const entry of await log.read(from + all.length, through, entriesBytesMax - bytes)) {
+        bytes += entryBytes(entry);
+        if (all.length > 0 && bytes > entriesBytesMax) return all;
+        all.push(entry);
+      }
+    }
+    return all;
+  }
+
+  #call(
+    requestId: number,
+    to: RaftPeer,
+    request: RaftRequest,
+    failed: (error: unknown) => void,
+    sentIndex?: number,
+  ): void {
+    if (this.#isStopped) return;
+    this.#options.transport
+      .call(to, request)
+      .then((message) => this.#options.tell({ kind: 'response', requestId, message, sentIndex }), failed);
+  }
+
+  async #sendSnapshot(requestId: number, to: RaftPeer, term: number): Promise<void> {
+    const { snapshots, transport, logger } = this.#options;
+    const [meta] = await snapshots.list();
+    if (meta === undefined) throw new Error('there is no snapshot to send');
+    logger.info('sending a snapshot', { peer: to.id, address: to.address, index: meta.Index, bytes: meta.Size });
+    const request: InstallSnapshotRequest = {
+      Configuration: encodeConfiguration(meta.Configuration),
+      ConfigurationIndex: meta.ConfigurationIndex,
+      LastLogIndex: meta.Index,
+      LastLogTerm: meta.Term,
+      Leader: this.#options.address,
+      Peers: encodePeers(meta.Configuration),
+      ProtocolVersion: protocolVersion,
+      Size: meta.Size,
+      SnapshotVersion: meta.Version,
+      Term: term,
+    };
+    const body = { size: meta.Size, pieces: snapshots.read(meta) };
+    const message = await transport.call(to, { rpc: 'installSnapshot', request }, body);
+    this.#options.tell({ kind: 'response', requestId, message, sentIndex: meta.Index });
+  }
+}

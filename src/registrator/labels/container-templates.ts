@@ -1,0 +1,60 @@
+import type { ContainerFacts } from '../engine/container-facts.ts';
+import type { Notes } from '../mapping/notes.ts';
+import type { Settings } from '../settings.ts';
+import { parseTemplate, type Template, TemplateError, type TemplateValue } from './go-template.ts';
+import { TemplateBudget } from './template-budget.ts';
+/** Renders the templates of one container. The result does not depend on the port, so each is rendered once. */
+import { documentOf } from './template-context.ts';
+
+interface NetworkScope {
+  readonly document: TemplateValue;
+  readonly outputs: Map<string | Template, string>;
+}
+
+export class ContainerTemplates {
+  readonly #facts: ContainerFacts;
+  readonly #settings: Settings;
+  readonly #notes: Notes;
+  readonly #byNetwork = new Map<string, NetworkScope>();
+  /** The budgets are separate so that a label cannot disable the operator's templates. */
+  readonly #labelBudget = new TemplateBudget();
+  readonly #operatorBudget = new TemplateBudget();
+
+  constructor(facts: ContainerFacts, settings: Settings, notes: Notes) {
+    this.#facts = facts;
+    this.#settings = settings;
+    this.#notes = notes;
+  }
+
+  /**
+   * Returns "" and adds a note when the template fails.
+   * @param template the text of a label, or a parsed template from the settings.
+   */
+  render(source: string, template: string | Template, network: string): string {
+    if (typeof template !== 'string' && template.text === '') return '';
+    const { document, outputs } = this.#scopeOf(network);
+    const output = outputs.get(template) ?? this.#run(source, template, document);
+    outputs.set(template, output);
+    return output;
+  }
+
+  #run(source: string, template: string | Template, document: TemplateValue): string {
+    try {
+      if (typeof template !== 'string') return template.render(document, this.#operatorBudget);
+      return parseTemplate(template, document, this.#labelBudget).render(document, this.#labelBudget);
+    } catch (error) {
+      if (!(error instanceof TemplateError)) throw error;
+      this.#notes.add(`${source}: ${error.message}; left out`);
+      return '';
+    }
+  }
+
+  #scopeOf(network: string): NetworkScope {
+    const scope = this.#byNetwork.get(network) ?? {
+      document: documentOf(this.#facts.inspect, this.#settings, { network, engineName: this.#settings.engine.name }),
+      outputs: new Map(),
+    };
+    this.#byNetwork.set(network, scope);
+    return scope;
+  }
+}

@@ -1,0 +1,105 @@
+import type { ContainerInspect } from '../../interfaces/index.ts';
+/**
+ * What people wrote for us and nothing here reads: an unknown `SERVICE_CHECK_…`, two keys in one, `SERVIEC_NAME`, a port
+ * that is not there. Any other key is metadata and right as it is, so only what is surely or nearly one of ours is told.
+ */
+import { editDistance } from '../../lib/index.ts';
+import { labelsOf } from '../engine/container-facts.ts';
+import { checkWords } from '../mapping/checks.ts';
+import { textOfPorts } from '../mapping/container-port.ts';
+import type { Notes } from '../mapping/notes.ts';
+import { type Candidate, hostPortsOf } from '../mapping/service-candidate.ts';
+import { type Applied, controlKeys, type Variable, type Variables, variablePrefix } from './parse.ts';
+
+/** Variables of one service that are no metadata and mean nothing either: a sentence each, with what to write. */
+export function misreadOf(applied: Applied): readonly string[] {
+  return [...applied.all()].flatMap((variable): readonly string[] => {
+    const { key, source } = variable;
+    const check = /^check_(?:\d+_)?(.*)$/.exec(key)?.[1];
+    if (check !== undefined) {
+      if (checkWords.includes(check) || /^header_./.test(check)) return [];
+      // Surely wrong, so any word one letter off may be meant.
+      const near = checkWords.find((word) => editDistance(check, word, 1) === 1);
+      const hint = near === undefined ? '' : `; did you mean ${renamed(variable, check, near)}?`;
+      return [`${source}: there is no such check or option of one${hint}`];
+    }
+    if (key.startsWith('template_')) {
+      if (key === 'template_tags' || /^template_meta_./.test(key)) return [];
+      const tags = renamed(variable, key, 'template_tags');
+      return [`${source}: there is no such template; write ${tags}, or …_META_<KEY>`];
+    }
+    const both = twoKeys(key);
+    if (both === undefined) return [];
+    const names = both.map((each) => renamed(variable, key, each)).join(' or ');
+    return [`${source}: these are two keys in one; write ${names}`];
+  });
+}
+
+/** `name_ignore` is `name` and `ignore`. */
+function twoKeys(key: string): readonly [string, string] | undefined {
+  if (controlKeys.includes(key)) return undefined;
+  for (const first of controlKeys) {
+    const second = key.slice(first.length + 1);
+    if (key.startsWith(`${first}_`) && controlKeys.includes(second)) return [first, second];
+  }
+  return undefined;
+}
+
+/** Notes a container's labels and variables that are close to ours; what they do stays as it is. */
+export function* notingMisspelt(
+  inspect: ContainerInspect,
+  variables: Variables,
+  ports: readonly Candidate[],
+  notes: Notes,
+): Generator<void, void> {
+  const service = variablePrefix.slice(0, -1);
+  const written = [
+    ...(inspect.Config?.Env ?? []).map((entry) => ['env', entry.split('=', 1)[0]!] as const),
+    ...Object.keys(labelsOf(inspect)).map((name) => ['label', name] as const),
+  ];
+  for (const [origin, name] of written) {
+    yield;
+    const [, word = '', rest = ''] = /^([A-Z]+)(_(?:\d+_)?[A-Z_]+)$/.exec(name) ?? [];
+    const key = rest.replace(/^_(?:\d+_)?/, '').toLowerCase();
+    const isOurs = controlKeys.includes(key) || key.startsWith('check_');
+    if (isOurs && editDistance(word, service, 1) === 1) {
+      notes.add(`${origin} ${name} is not read; did you mean ${service}${rest}?`);
+    }
+  }
+  const byPort = new Set(ports.map(({ port }) => String(port)));
+  const byHostPort = new Map(ports.toReversed().flatMap((each) => hostPortsOf(each.reach).map((port) => [port, each])));
+  for (const variable of variables.all()) {
+    yield;
+    const { key, source, scope } = variable;
+    const near = controlKeys.includes(key) ? undefined : nearest(key);
+    if (key === 'tags' && variable.value.includes('{{')) {
+      notes.add(`${source} is taken as it is; for a template write ${renamed(variable, key, 'template_tags')}`);
+    }
+    if (near !== undefined) notes.add(`${source} becomes metadata; did you mean ${renamed(variable, key, near)}?`);
+    if (scope.kind !== 'port' || key === 'ignore' || ports.length === 0) continue;
+    if (byPort.has(scope.port)) continue;
+    const meant = byHostPort.get(Number(scope.port));
+    notes.add(
+      meant === undefined
+        ? `${source}: the container has no port ${scope.port}, only ${textOfPorts(ports)}`
+        : `${source}: ${scope.port} is the host's port; write the container's, ${meant.port}`,
+    );
+  }
+}
+
+/** The variable's name with another word in the place of `part`, which stands at its end. */
+function renamed({ name, dotted }: Variable, part: string, word: string): string {
+  return name.slice(0, name.length - part.length) + (dotted ? word.replaceAll('_', '.') : word.toUpperCase());
+}
+
+/**
+ * The key that somebody mistyped. Short words are near to too many others (`game` is not `name`), so there only swapped
+ * letters and a missing or added `s` count.
+ */
+function nearest(word: string): string | undefined {
+  return controlKeys.find((each) => {
+    if (`${word}s` === each || word === `${each}s`) return true;
+    if (each.length < 4 || editDistance(word, each, 1) !== 1) return false;
+    return each.length > 4 || word.split('').sort().join('') === each.split('').sort().join('');
+  });
+}

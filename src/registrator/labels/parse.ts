@@ -1,0 +1,303 @@
+/**
+ * Reading `SERVICE_*` from a container's environment and labels, and the same keys from dotted labels. A variable has a
+ * key (`name`, `check_http`) and a scope: everything, a range of ports, one port, one port of one protocol. The
+ * narrowest scope wins, then labels over environment, then dotted labels over `SERVICE_` labels, then the later one
+ * (labels in byte order, so that nothing is left to chance).
+ */
+import type { ContainerInspect } from '../../interfaces/index.ts';
+import { labelsOf } from '../engine/container-facts.ts';
+import {
+  shortValueLengthMax,
+  valueLengthMax,
+  variableNameLengthMax,
+  variablesMax,
+  variablesSizeMax,
+} from '../limits.ts';
+import type { Notes } from '../mapping/notes.ts';
+import { looksSecret, withoutUrlPasswords } from '../mapping/secrets.ts';
+
+export interface Variable {
+  readonly key: string;
+  readonly value: string;
+  /** As the user wrote it: `SERVICE_80_NAME`. */
+  readonly name: string;
+  /** The same with where it stands, for messages: `label SERVICE_80_NAME`. */
+  readonly source: string;
+  /** From the dotted namespace, where booleans parse and nothing is kept for compatibility. */
+  readonly dotted: boolean;
+  readonly scope: Scope;
+}
+
+export type Scope =
+  | { readonly kind: 'all' }
+  | { readonly kind: 'range'; readonly from: number; readonly to: number }
+  /** `port` is the text as written: `080` is no port. */
+  | { readonly kind: 'port'; readonly port: string; readonly protocol: string };
+
+/** A port as variables see it. */
+export interface PortRef {
+  readonly port: number;
+  readonly protocol: string;
+}
+
+export const variablePrefix = 'SERVICE_';
+
+/** Variables that direct the registrator and are no metadata. */
+export const controlKeys: readonly string[] = [
+  'id',
+  'name',
+  'tags',
+  'ignore',
+  'ip',
+  'network',
+  'internal',
+  'register',
+  'port',
+  'alias',
+  'token',
+  'publish_env',
+  'enable_tag_override',
+  'weights_passing',
+  'weights_warning',
+];
+
+/** Keys whose values are repeated in the IDs, checks and explanations of every port. */
+const shortKeys: readonly string[] = ['id', 'ip', 'port', 'network', 'ignore', 'publish_env'];
+
+export function isMetadataKey(key: string): boolean {
+  return !controlKeys.includes(key) && !key.startsWith('check_') && !key.startsWith('template_');
+}
+
+/** The environment variables that the container publishes although they look like secrets. Only a label can say so. */
+export function publishedEnvOf(inspect: ContainerInspect, namespace: string): ReadonlySet<string> {
+  const labels = labelsOf(inspect);
+  const names =
+    labels[`${namespace}.publish.env`] ??
+    labels[`${namespace}.publish_env`] ??
+    labels[`${namespace}.publish-env`] ??
+    labels[`${variablePrefix}PUBLISH_ENV`] ??
+    '';
+  if (names.length > shortValueLengthMax) return new Set();
+  return new Set(
+    unquoted(names)
+      .split(',')
+      .map((name) => name.trim()),
+  );
+}
+
+/** Reads the variables of a container, without secrets and within the limits. The generator yields after each variable. */
+export function* readingVariables(
+  inspect: ContainerInspect,
+  namespace: string,
+  notes: Notes,
+): Generator<void, Variables> {
+  const published = publishedEnvOf(inspect, namespace);
+  const variables: Variable[] = [];
+  for (const entry of inspect.Config?.Env ?? []) {
+    const at = entry.indexOf('=');
+    if (at < 0 || !entry.startsWith(variablePrefix)) continue;
+    const variable = legacyVariable('env', entry.slice(0, at), entry.slice(at + 1));
+    yield;
+    if (isTooLong(variable, notes)) continue;
+    if (published.has(variable.name)) variables.push(variable);
+    else if (!isMetadataKey(variable.key)) variables.push(withoutPassword(variable));
+    else if (!looksSecret(variable.key, variable.value)) variables.push(variable);
+    else {
+      notes.add(
+        `${variable.source} looks like a secret and is not published as metadata; to publish it, add the label SERVICE_PUBLISH_ENV=${variable.name}`,
+      );
+    }
+  }
+  const labels = labelsOf(inspect);
+  const names = Object.keys(labels).sort().reverse();
+  for (const prefix of [variablePrefix, `${namespace}.`]) {
+    for (const name of names) {
+      if (!name.startsWith(prefix)) continue;
+      const value = labels[name]!;
+      const variable =
+        prefix === variablePrefix ? legacyVariable('label', name, value) : dottedVariable(namespace, name, value);
+      if (!isTooLong(variable, notes)) variables.push(variable);
+      yield;
+    }
+  }
+  return new Variables(withinLimits(variables, notes));
+}
+
+function isTooLong({ key, name, value, source }: Variable, notes: Notes): boolean {
+  const lengthMax = shortKeys.includes(key) ? shortValueLengthMax : valueLengthMax;
+  if (name.length > variableNameLengthMax) {
+    notes.add(`${source.slice(0, 64)}…: ignored, the name is longer than ${variableNameLengthMax} characters`);
+  } else if (value.length > lengthMax) {
+    notes.add(`${source}: ignored, the value is longer than ${lengthMax} characters`);
+  } else return false;
+  return true;
+}
+
+/** A check may need the password in its command, body or headers, which are not published. */
+function withoutPassword(variable: Variable): Variable {
+  const isPrivate = variable.key.startsWith('check_') && !/_(?:name|notes)$/.test(variable.key);
+  return isPrivate ? variable : { ...variable, value: withoutUrlPasswords(variable.value) };
+}
+
+/** Keeps control keys first, then checks and templates, then metadata; within each group, those that take precedence. */
+function withinLimits(variables: readonly Variable[], notes: Notes): readonly Variable[] {
+  const groups: Variable[][] = [[], [], []];
+  for (const variable of variables.toReversed()) {
+    groups[controlKeys.includes(variable.key) ? 0 : isMetadataKey(variable.key) ? 2 : 1]!.push(variable);
+  }
+  const kept = new Set<Variable>();
+  let size = 0;
+  for (const variable of groups.flat()) {
+    if (kept.size === variablesMax || size + sizeOf(variable) > variablesSizeMax) continue;
+    size += sizeOf(variable);
+    kept.add(variable);
+  }
+  if (kept.size === variables.length) return variables;
+  notes.addImportant(
+    `a container may have at most ${variablesMax} SERVICE_ variables with ${variablesSizeMax} characters in total; ${variables.length - kept.size} are ignored`,
+  );
+  return variables.filter((variable) => kept.has(variable));
+}
+
+function sizeOf({ name, value }: Variable): number {
+  return name.length + value.length;
+}
+
+/** The variables of one container. */
+export class Variables {
+  readonly #variables: readonly Variable[];
+  readonly #scoped: readonly Variable[];
+  /** `80/` or `80/tcp` for each port that a variable names. */
+  readonly #namedPorts = new Set<string>();
+  /** The last result of {@link for}; the ports of a range share it. */
+  #last: { readonly scoped: readonly Variable[]; readonly applied: Applied } | undefined;
+
+  constructor(variables: readonly Variable[]) {
+    this.#variables = variables;
+    this.#scoped = variables.filter(({ scope }) => scope.kind !== 'all');
+    for (const { key, scope } of variables) {
+      if (scope.kind === 'port' && key !== 'ignore') this.#namedPorts.add(`${scope.port}/${scope.protocol}`);
+    }
+  }
+
+  all(): readonly Variable[] {
+    return this.#variables;
+  }
+
+  /** Whether one of them wants something of this very port. */
+  areAbout({ port, protocol }: PortRef): boolean {
+    return this.#namedPorts.has(`${port}/`) || this.#namedPorts.has(`${port}/${protocol}`);
+  }
+
+  /** What applies to `port`, key → variable; undefined asks for the general ones only (portless services). */
+  for(port: PortRef | undefined): Applied {
+    const scoped = this.#scoped.filter(({ scope }) => rankOf(scope, port) >= 0);
+    const last = this.#last;
+    if (last?.scoped.length === scoped.length && scoped.every((each, index) => each === last.scoped[index])) {
+      return last.applied;
+    }
+    const best = new Map<string, { variable: Variable; rank: number }>();
+    for (const variable of this.#variables) {
+      const rank = rankOf(variable.scope, port);
+      if (rank < 0) continue;
+      const known = best.get(variable.key);
+      if (known === undefined || rank >= known.rank) best.set(variable.key, { variable, rank });
+    }
+    const applied = new Applied(new Map([...best].map(([key, { variable }]) => [key, variable])));
+    this.#last = { scoped, applied };
+    return applied;
+  }
+}
+
+/** Variables in effect for one port. */
+export class Applied {
+  readonly #byKey: ReadonlyMap<string, Variable>;
+
+  constructor(byKey: ReadonlyMap<string, Variable>) {
+    this.#byKey = byKey;
+  }
+
+  get(key: string): Variable | undefined {
+    return this.#byKey.get(key);
+  }
+
+  /** The variable when its value is not empty: for most keys empty means not set. */
+  filled(key: string): Variable | undefined {
+    const variable = this.#byKey.get(key);
+    return variable === undefined || variable.value === '' ? undefined : variable;
+  }
+
+  /** A boolean key of ours; undefined when not set. */
+  flag(key: string): { readonly value: boolean; readonly name: string; readonly source: string } | undefined {
+    const variable = this.#byKey.get(key);
+    return variable && { value: isTrue(variable.value), name: variable.name, source: variable.source };
+  }
+
+  all(): Iterable<Variable> {
+    return this.#byKey.values();
+  }
+
+  /** Characters of all names and values. */
+  get size(): number {
+    let size = 0;
+    for (const variable of this.#byKey.values()) size += sizeOf(variable);
+    return size;
+  }
+}
+
+/** `false`, `0`, `no`, `off` and nothing are false, everything else is true. */
+export function isTrue(text: string): boolean {
+  return !['', '0', 'false', 'no', 'off'].includes(text.trim().toLowerCase());
+}
+
+/** Whether a scope names exactly one port (a name from it takes no suffix). */
+export function isPortSpecific(scope: Scope): boolean {
+  return scope.kind !== 'all';
+}
+
+function rankOf(scope: Scope, port: PortRef | undefined): number {
+  if (scope.kind === 'all') return 0;
+  if (port === undefined) return -1;
+  if (scope.kind === 'range') return port.port >= scope.from && port.port <= scope.to ? 1 : -1;
+  if (scope.port !== String(port.port)) return -1;
+  if (scope.protocol === '') return 2;
+  return scope.protocol === port.protocol ? 3 : -1;
+}
+
+function legacyVariable(origin: 'env' | 'label', name: string, value: string): Variable {
+  const rest = name.slice(variablePrefix.length).toLowerCase();
+  return { ...scoped(rest, '_'), value: unquoted(value), name, source: `${origin} ${name}`, dotted: false };
+}
+
+function dottedVariable(namespace: string, name: string, value: string): Variable {
+  const { key, scope } = scoped(name.slice(namespace.length + 1).toLowerCase(), '.');
+  return {
+    key: key.replaceAll(/[.-]/g, '_'),
+    scope,
+    value: unquoted(value),
+    name,
+    source: `label ${name}`,
+    dotted: true,
+  };
+}
+
+/**
+ * Without quotes around the whole of it: in a list of Compose (`- SERVICE_NAME="web"`) and in files for `--env-file`
+ * people type them as in a shell, and the engine takes them for a part of the value.
+ */
+function unquoted(value: string): string {
+  return /^\s*(["'])([^"']*)\1\s*$/.exec(value)?.[2] ?? /^\s*[“„]([^“”„"]*)[”“]\s*$/.exec(value)?.[1] ?? value;
+}
+
+/** Splits `80_tcp_name`, `10000-20000_ignore`, `name` at `separator`. */
+function scoped(rest: string, separator: '_' | '.'): { key: string; scope: Scope } {
+  const at = rest.indexOf(separator);
+  const head = at < 0 ? '' : rest.slice(0, at);
+  const tail = rest.slice(at + 1);
+  const range = /^(\d+)-(\d+)$/.exec(head);
+  if (range) return { key: tail, scope: { kind: 'range', from: Number(range[1]), to: Number(range[2]) } };
+  if (!/^[+-]?\d+$/.test(head)) return { key: rest, scope: { kind: 'all' } };
+  const protocol = /^(tcp|udp|sctp)[._](.+)$/.exec(tail);
+  if (protocol) return { key: protocol[2]!, scope: { kind: 'port', port: head, protocol: protocol[1]! } };
+  return { key: tail, scope: { kind: 'port', port: head, protocol: '' } };
+}

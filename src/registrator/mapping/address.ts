@@ -1,0 +1,271 @@
+/**
+ * Which address and port a service is registered with. A published port is reached at the host: the address it is bound
+ * to, or the host's own. An unpublished one (`-internal`, macvlan) is reached at the container's address on one
+ * network, chosen without chance. The two are never mixed, and what nobody can reach is not registered.
+ */
+import type { ServiceAddress } from '../../model/index.ts';
+import { type ContainerFacts, labelsOf, networkModeOf, networkOwnerOf } from '../engine/container-facts.ts';
+import type { Applied } from '../labels/parse.ts';
+import type { HostAddress } from '../options.ts';
+import type { Settings } from '../settings.ts';
+import type { HostBinding } from './bindings.ts';
+import { byFlag, byLabel, byPublishing, type Decision, type Setting, type Skipped } from './decisions.ts';
+import { isLoopback, isUnspecified, isUnusableAddress } from './ip.ts';
+import { chooseNetwork, lanNetworksOf } from './networks.ts';
+import type { Candidate } from './service-candidate.ts';
+
+export interface Place {
+  readonly address: string;
+  readonly port: number;
+  readonly tagged: Readonly<Record<string, ServiceAddress>> | undefined;
+  readonly decisions: readonly Decision[];
+  readonly notes: readonly string[];
+  /** Set when a label chose the address. */
+  readonly isAddressFromLabel?: true;
+}
+
+type Refusal = Omit<Skipped, 'port'>;
+export type Located = Place | Refusal;
+
+/** No address, but one that somebody gives would do. */
+type Unknown = Refusal & { readonly port: number; readonly portBecause: string };
+
+/**
+ * Locates one endpoint.
+ * @param candidate undefined for a service without port.
+ * @param binding one of the candidate's bindings when it is published.
+ */
+export function locate(
+  facts: ContainerFacts,
+  candidate: Candidate | undefined,
+  binding: HostBinding | undefined,
+  applied: Applied,
+  settings: Settings,
+): Located {
+  const found = findPlace(facts, candidate, binding, applied, settings);
+  const chosen = chosenAddress(facts, applied, settings);
+  if ('reason' in found) {
+    if (!('port' in found)) return found;
+    const { port, portBecause, ...refusal } = found;
+    if (chosen?.address === undefined) return refusal;
+    const address = decision('address', chosen.address, chosen.because, chosen.set);
+    const decisions = [address, decision('port', String(port), portBecause)];
+    return { ...place(chosen.address, port, decisions), isAddressFromLabel: true };
+  }
+  if (chosen === undefined) return found;
+  if (chosen.address === undefined) return { ...found, notes: [...found.notes, chosen.because] };
+  return {
+    ...found,
+    address: chosen.address,
+    tagged: undefined,
+    ...(chosen.address === found.address ? {} : { isAddressFromLabel: true }),
+    decisions: [
+      decision('address', chosen.address, chosen.because, chosen.set),
+      ...found.decisions.filter((each) => each.what !== 'address'),
+    ],
+  };
+}
+
+/** `SERVICE_IP`, then the label of `-useIpFromLabel`; a bad value is passed over with a note. */
+export function chosenAddress(
+  facts: ContainerFacts,
+  applied: Applied,
+  settings: Settings,
+): { readonly address: string | undefined; readonly because: string; readonly set: Setting } | undefined {
+  const own = applied.filled('ip');
+  if (own !== undefined) {
+    const set = byLabel(own.name, own.value);
+    if (!isUnspecified(own.value)) return { address: own.value, because: own.source, set };
+    return { address: undefined, because: `${own.source}: ${own.value} is no address to connect to; ignored`, set };
+  }
+  if (settings.useIpFromLabel === '') return undefined;
+  const value = labelsOf(facts.inspect)[settings.useIpFromLabel];
+  const set = byLabel(settings.useIpFromLabel, value);
+  const because = `label ${settings.useIpFromLabel} (-useIpFromLabel)`;
+  if (value === undefined || value === '') return { address: undefined, because: `${because} is missing`, set };
+  return { address: value.split('/', 1)[0]!, because, set };
+}
+
+/** Whether container addresses are wanted, and who says so. */
+export function internalOf(applied: Applied, settings: Settings): { readonly value: boolean; readonly source: string } {
+  return applied.flag('internal') ?? { value: settings.internal, source: '-internal' };
+}
+
+function findPlace(
+  facts: ContainerFacts,
+  candidate: Candidate | undefined,
+  binding: HostBinding | undefined,
+  applied: Applied,
+  settings: Settings,
+): Place | Refusal | Unknown {
+  const internal = internalOf(applied, settings);
+  const ip = internal.value ? '' : settings.ip;
+  if (candidate === undefined) {
+    const onHostNetwork = networkModeOf(facts.owner ?? facts.inspect) === 'host';
+    if (internal.value && !onHostNetwork) return inNetwork(facts, 0, 'no port', applied, settings, internal.source);
+    return onHost(undefined, 0, 'no port', ip, settings.hostAddress());
+  }
+  const { port, reach, saidBy } = candidate;
+  const portBecause = saidBy === undefined ? 'container port' : saidBy.source;
+  if (reach.kind === 'host') {
+    const because = saidBy === undefined ? "host network: the port is the host's own" : saidBy.source;
+    return onHost(undefined, port, because, ip, settings.hostAddress());
+  }
+  if (reach.kind === 'elsewhere') {
+    const { kind: _, ...refusal } = reach;
+    const { ipv4, ipv6 } = facts.task ?? {};
+    const address = ipv4 ?? ipv6;
+    if (address !== undefined) {
+      const tagged = ipv4 && ipv6 ? taggedAddresses({ address: ipv4, port }, { address: ipv6, port }) : undefined;
+      const because = 'address of its ECS task (awsvpc), told by the ECS agent';
+      const decisions = [
+        decision('address', address, because, byLabel('SERVICE_IP')),
+        decision('port', String(port), portBecause),
+      ];
+      return place(address, port, decisions, { tagged });
+    }
+    return { ...refusal, port, portBecause };
+  }
+  if (reach.kind === 'direct') {
+    const lan = lanNetworksOf(facts, facts.owner ?? facts.inspect, settings.engine.podman);
+    const because = 'the network gives the container its own LAN address';
+    return inNetwork(facts, port, portBecause, applied, settings, because, internal.value ? undefined : lan);
+  }
+  if (internal.value) return inNetwork(facts, port, portBecause, applied, settings, internal.source);
+  if (reach.kind === 'unpublished') {
+    const { kind: _, ...refusal } = reach;
+    return refusal;
+  }
+  const bound = (binding?.ipv4 ?? binding?.ipv6)!;
+  if (isLoopback(bound.address) && !settings.loopback) {
+    return {
+      reason: `bound to ${bound.address}, which only this host can reach`,
+      hint: 'publish it on another address, or allow loopback bindings',
+      set: [
+        byPublishing(candidate.text, String(bound.port), 'publishes the port on every address of this host'),
+        byFlag('loopback', 'true', 'registers such ports for use on the same host'),
+      ],
+      meant: false,
+    };
+  }
+  return onHost(binding, bound.port, reach.because, ip, settings.hostAddress());
+}
+
+/** The host's side: `-ip`, a specific binding address, the host's own address. */
+function onHost(
+  binding: HostBinding | undefined,
+  port: number,
+  portBecause: string,
+  ip: string,
+  host: HostAddress,
+): Place | Unknown {
+  const at = (address: string, because: string, set: Setting, tagged?: Record<string, ServiceAddress>): Place =>
+    place(address, port, [decision('address', address, because, set), decision('port', String(port), portBecause)], {
+      tagged,
+    });
+  const specific = binding && [binding.ipv4, binding.ipv6].find((each) => each && !isUnspecified(each.address));
+  if (ip !== '' && !(specific && isLoopback(specific.address))) return at(ip, '-ip', byFlag('ip', ip));
+  const set = byLabel('SERVICE_IP');
+  if (specific) {
+    const both = binding?.ipv4 && binding.ipv6;
+    return at(specific.address, 'the port is bound to it', set, both && taggedAddresses(binding.ipv4, binding.ipv6));
+  }
+  if (host.missing !== undefined) {
+    const { reason, hint } = host.missing;
+    return { reason, hint, set: [byFlag('advertise'), byFlag('ip')], meant: false, port, portBecause };
+  }
+  const because =
+    host.reach === 'this-host'
+      ? `address of this host for itself and its containers only (${host.source})`
+      : `advertised address (${host.source})`;
+  const four = binding === undefined || binding.ipv4 ? usable(host.ipv4) : undefined;
+  const six = binding === undefined || binding.ipv6 ? usable(host.ipv6) : undefined;
+  if (four !== undefined && six !== undefined) {
+    const portV6 = binding?.ipv6?.port ?? port;
+    return at(four, because, set, taggedAddresses({ address: four, port }, { address: six, port: portV6 }));
+  }
+  if (four !== undefined || six !== undefined) return at((four ?? six)!, because, set);
+  if (usable(host.ipv4) !== undefined || usable(host.ipv6) !== undefined) {
+    const family = binding?.ipv4 ? 'IPv4' : 'IPv6';
+    return {
+      reason: `published for ${family} only, and no ${family} address of this host is known`,
+      hint: `publish it without an address, or give the ${family} address with SERVICE_IP`,
+      set: [set],
+      meant: false,
+      port,
+      portBecause,
+    };
+  }
+  return {
+    reason: 'no address of this host is known that others can reach',
+    hint: 'set -advertise (agent) or -ip',
+    set: [byFlag('advertise'), byFlag('ip')],
+    meant: false,
+    port,
+    portBecause,
+  };
+}
+
+/** The container's side: the address on the chosen network, with the container's port. */
+function inNetwork(
+  facts: ContainerFacts,
+  port: number,
+  portBecause: string,
+  applied: Applied,
+  settings: Settings,
+  because: string,
+  only?: readonly string[],
+): Place | Unknown {
+  const choice = chooseNetwork(facts.owner ?? facts.inspect, applied, settings, only);
+  if (choice === undefined) {
+    return {
+      reason: 'the container has no address on a network that others can use',
+      hint: 'attach it to a network, or publish the port',
+      set: [],
+      meant: false,
+      port,
+      portBecause,
+    };
+  }
+  const { name, address, ipv6, notes } = choice;
+  const owner = networkOwnerOf(facts.inspect) === undefined ? '' : ' of the container whose network it uses';
+  const whence = `${because}; network ${name}${owner}: ${choice.because}`;
+  const tagged =
+    ipv6 === '' || ipv6 === address ? undefined : taggedAddresses({ address, port }, { address: ipv6, port });
+  return place(
+    address,
+    port,
+    [
+      decision('address', address, whence, byLabel('SERVICE_NETWORK', name)),
+      decision('port', String(port), portBecause),
+    ],
+    { tagged, notes },
+  );
+}
+
+function place(
+  address: string,
+  port: number,
+  decisions: readonly Decision[],
+  { tagged, notes = [] }: { tagged?: Record<string, ServiceAddress> | undefined; notes?: readonly string[] } = {},
+): Place {
+  return { address, port, tagged, decisions, notes };
+}
+
+function usable(address: string | undefined): string | undefined {
+  return address === undefined || isUnusableAddress(address) ? undefined : address;
+}
+
+function taggedAddresses(
+  four: { readonly address: string; readonly port: number },
+  six: { readonly address: string; readonly port: number },
+): Record<string, ServiceAddress> {
+  return {
+    lan_ipv4: { Address: four.address, Port: four.port },
+    lan_ipv6: { Address: six.address, Port: six.port },
+  };
+}
+
+function decision(what: string, value: string, because: string, ...set: readonly Setting[]): Decision {
+  return { what, value, because, set };
+}

@@ -1,0 +1,97 @@
+/**
+ * Where the network checks of a service connect. The agent runs them and publishes the response, so labels must not
+ * direct them to what only the agent can reach, such as its own API on loopback.
+ */
+import { BlockList, isIP } from 'node:net';
+import { hostPort } from '../../lib/index.ts';
+import { type ContainerFacts, networkModeOf } from '../engine/container-facts.ts';
+import type { Settings } from '../settings.ts';
+import type { Place } from './address.ts';
+import type { HostBinding } from './bindings.ts';
+import { isOwnContainer } from './container-filter.ts';
+import { isUnspecified } from './ip.ts';
+import type { Candidate } from './service-candidate.ts';
+
+export interface Endpoint {
+  readonly facts: ContainerFacts;
+  /** undefined for a service without a port. */
+  readonly candidate: Candidate | undefined;
+  readonly binding: HostBinding | undefined;
+  readonly place: Place;
+  /** Address of the container on its chosen network, when it has one. */
+  readonly containerAddress: string | undefined;
+}
+
+/** A connection to the unspecified address reaches loopback too. */
+const loopback = new BlockList();
+loopback.addSubnet('127.0.0.0', 8);
+loopback.addSubnet('0.0.0.0', 8);
+loopback.addAddress('::1', 'ipv6');
+loopback.addAddress('::', 'ipv6');
+const linkLocal = new BlockList();
+linkLocal.addSubnet('169.254.0.0', 16);
+/** Names that `/etc/hosts` or the resolver maps to loopback. */
+const loopbackName = /^localhost[46]?(?:\.localdomain[46]?)?$|\.localhost$|^ip6-(?:localhost|loopback)$/;
+
+/** Returns `host:port`, or the reason why no check over this protocol may connect. */
+export function checkTargetOf(
+  endpoint: Endpoint,
+  protocol: 'tcp' | 'udp',
+  settings: Settings,
+): string | { readonly refused: string } {
+  if (endpoint.place.port === 0) return { refused: 'the service has no port to connect to' };
+  const { address, port } = chooseTarget(endpoint, settings);
+  if (address === endpoint.containerAddress) return hostPort(address, port);
+  const host = canonicalHost(address);
+  if (host === undefined) return { refused: 'the address of the service is neither an IP address nor a host name' };
+  if (isIn(linkLocal, host) && !isOwnPort(endpoint, host, protocol, false)) {
+    return { refused: `a check may not connect to the link-local address ${address}` };
+  }
+  const isLoopback = isIn(loopback, host) || loopbackName.test(host) || host === settings.hostname.toLowerCase();
+  const isAllowed = settings.loopback || sharesAgentNetwork(endpoint.facts, settings);
+  if (isLoopback && !isAllowed && !isOwnPort(endpoint, host, protocol, true)) {
+    return {
+      refused:
+        `${hostPort(address, port)} is on the agent's loopback interface and is not a port of this container; ` +
+        'publish the port, or set registrator.loopback = true',
+    };
+  }
+  return hostPort(address, port);
+}
+
+function chooseTarget(
+  { place, candidate, containerAddress }: Endpoint,
+  settings: Settings,
+): Pick<Place, 'address' | 'port'> {
+  if (settings.checkTarget === 'loopback') return { address: '127.0.0.1', port: place.port };
+  if (settings.checkTarget === 'service' || containerAddress === undefined) return place;
+  return { address: containerAddress, port: candidate?.port ?? place.port };
+}
+
+/** Whether the engine, and not a label, says that the container listens there. */
+function isOwnPort(endpoint: Endpoint, host: string, protocol: string, isLoopback: boolean): boolean {
+  const { facts, candidate, binding, place } = endpoint;
+  // A container on the host's network can reach the loopback interface by itself.
+  if (isLoopback && networkModeOf(facts.owner ?? facts.inspect) === 'host') return true;
+  if (candidate?.protocol !== protocol) return false;
+  const bound = isIP(host) === 6 ? binding?.ipv6 : binding?.ipv4;
+  return bound?.port === place.port && (bound.address === host || (isLoopback && isUnspecified(bound.address)));
+}
+
+function sharesAgentNetwork({ owner }: ContainerFacts, settings: Settings): boolean {
+  return owner !== undefined && isOwnContainer(owner, settings);
+}
+
+/** The host as a connection interprets it: `127.1` and `0x7f000001` are `127.0.0.1`. undefined when it is no host. */
+function canonicalHost(address: string): string | undefined {
+  const bare = address.split('%', 1)[0]!;
+  const isIpv6 = isIP(address) === 6;
+  if (!isIpv6 && !/^[\w.-]+$/.test(address)) return undefined;
+  const url = `http://${isIpv6 ? `[${bare}]` : address}/`;
+  return URL.canParse(url) ? new URL(url).hostname.replaceAll(/^\[|[\].]$/g, '') : undefined;
+}
+
+function isIn(list: BlockList, host: string): boolean {
+  const family = isIP(host);
+  return family !== 0 && list.check(host, family === 6 ? 'ipv6' : 'ipv4');
+}

@@ -1,0 +1,68 @@
+/**
+ * Which containers are looked at at all: name patterns, label selector, the agent's own container, and images that only
+ * serve orchestration. Ports are chosen later (`port-candidates.ts`).
+ */
+import type { ContainerInspect } from '../../interfaces/index.ts';
+import { composeLabels, containerName, labelsOf, matchesGlob, shortIdLength } from '../engine/container-facts.ts';
+import type { Applied } from '../labels/parse.ts';
+import { selects } from '../labels/selector.ts';
+import type { Settings } from '../settings.ts';
+import { byFlag, byLabel, type Setting, type Skipped } from './decisions.ts';
+
+/** Whether the agent itself runs in this container. */
+export function isOwnContainer(inspect: ContainerInspect, settings: Settings): boolean {
+  return settings.ownContainerIds.some((own) => own.length >= shortIdLength && inspect.Id.startsWith(own));
+}
+
+/** Why the container is left out, or undefined. */
+export function refuseContainer(inspect: ContainerInspect, settings: Settings): Skipped | undefined {
+  const skip = (reason: string, hint: string, ...set: readonly Setting[]): Skipped => {
+    return { port: '', reason, hint, set, meant: true };
+  };
+  if (isOwnContainer(inspect, settings)) {
+    return skip('this is the container the agent itself runs in', 'nothing to set: the agent registers itself');
+  }
+  const name = containerName(inspect);
+  const excluded = settings.exclude.find((pattern) => matchesGlob(pattern, name));
+  if (excluded !== undefined) {
+    return skip(`name matches the exclude pattern "${excluded}"`, 'change the exclude list', byFlag('exclude'));
+  }
+  if (settings.include.length > 0 && !settings.include.some((pattern) => matchesGlob(pattern, name))) {
+    const patterns = settings.include.join(', ');
+    const wider = byFlag('include', `${patterns},${name}`);
+    return skip(`name matches none of the include patterns ${patterns}`, 'extend the include list', wider);
+  }
+  const image = imagePath(inspect.Config?.Image ?? '');
+  const imagePattern = settings.excludeImages.find((pattern) => matchesGlob(pattern, image));
+  if (imagePattern !== undefined) {
+    return skip(`image ${image} serves orchestration ("${imagePattern}")`, 'nothing to set: it offers no service');
+  }
+  const labels = labelsOf(inspect);
+  const failed = settings.selector.find((term) => !selects(term, labels));
+  if (failed === undefined) return undefined;
+  const { key, values = [''], text, wanted } = failed;
+  const reason = `the label selector "${text}" does not hold`;
+  if (!wanted) return skip(reason, `remove the label ${key}, or give it another value`);
+  return skip(reason, `set the label ${key}${values[0] === '' ? '' : `=${values[0]}`}`, byLabel(key, values[0]));
+}
+
+/**
+ * `docker compose run` makes a copy of a service's container for another command: it has the service's labels, and
+ * nothing of the service runs in it.
+ */
+export function refuseOneOff(inspect: ContainerInspect, applied: Applied): Skipped | undefined {
+  const isOneOff = labelsOf(inspect)[composeLabels.oneOff]?.toLowerCase() === 'true';
+  if (!isOneOff || applied.flag('register')?.value === true) return undefined;
+  return {
+    port: '',
+    reason: 'a one-off container of "docker compose run"',
+    hint: 'run it with -e SERVICE_REGISTER=true',
+    set: [byLabel('SERVICE_REGISTER', 'true', 'registers it beside the containers of its service')],
+    meant: true,
+  };
+}
+
+/** Image reference without digest and tag. */
+function imagePath(image: string): string {
+  return image.replace(/@.*$/, '').replace(/:[^/:]*$/, '');
+}

@@ -1,0 +1,59 @@
+/**
+ * What a container's own HEALTHCHECK says, as a check of its services. Until it has decided nobody knows; the wait is
+ * one interval, which may be long, so it is said how to be found meanwhile.
+ */
+import { formatGoDurationMs } from '../../codec/index.ts';
+import type { ContainerInspect } from '../../interfaces/index.ts';
+import type { CheckStatus } from '../../model/index.ts';
+import type { Applied } from '../labels/parse.ts';
+import { healthStartings } from '../options.ts';
+import type { Settings } from '../settings.ts';
+import { byFlag, byLabel, type Decision } from './decisions.ts';
+
+/** The engine's own interval, ms; a wait up to it is what everybody expects. */
+const intervalMsDefault = 30_000;
+
+export interface Mirrored {
+  /** undefined: leave it as it is (a paused container's health means nothing). */
+  readonly status: CheckStatus | undefined;
+  readonly output: string;
+  readonly decision: Omit<Decision, 'what' | 'value'>;
+  readonly notes: readonly string[];
+}
+
+export function mirrorHealth(
+  { State: state, Config: config }: ContainerInspect,
+  applied: Applied,
+  settings: Settings,
+): Mirrored {
+  const off = byLabel('SERVICE_CHECK_HEALTH', 'false', 'leaves the HEALTHCHECK out');
+  const decision = { because: "the container's HEALTHCHECK", set: [off] };
+  const last = state?.Health?.Log?.at(-1)?.Output?.trim();
+  if (state?.Paused === true || state?.Running !== true) return { status: undefined, output: '', decision, notes: [] };
+  const said = state.Health?.Status;
+  if (said === 'healthy') return { status: 'passing', output: last ?? 'healthy', decision, notes: [] };
+  if (said === 'unhealthy') return { status: 'critical', output: last ?? 'unhealthy', decision, notes: [] };
+
+  const wanted = applied.filled('check_health_starting');
+  const given = healthStartings.find((status) => status === wanted?.value.toLowerCase());
+  const status = given ?? settings.healthStarting;
+  const notes =
+    wanted === undefined || given !== undefined
+      ? []
+      : [`${wanted.source}: "${wanted.value}" is not passing, warning or critical`];
+  const { Interval: interval = 0, StartInterval: startInterval = 0 } = config?.Healthcheck ?? {};
+  const firstMs = (startInterval || interval) / 1e6;
+  const undecided = 'the HEALTHCHECK has not decided yet';
+  const meanwhile = byLabel('SERVICE_CHECK_HEALTH_STARTING', 'passing', 'counts it as healthy until it has decided');
+  const output =
+    firstMs <= intervalMsDefault || status === 'passing'
+      ? undecided
+      : `${undecided}: it runs for the first time ${formatGoDurationMs(firstMs)} after the start. ` +
+        `${meanwhile.name}=passing ${meanwhile.effect}`;
+  return {
+    status,
+    output: last ?? output,
+    decision: { because: output, set: [meanwhile, byFlag('healthStarting', 'passing', 'the same for all'), off] },
+    notes,
+  };
+}

@@ -1,0 +1,222 @@
+/**
+ * Container facts in, desired services out. Pure: no clock, no chance, no network. Every service carries the decisions
+ * that made it, every port left out carries what to set.
+ */
+import { atOnce } from '../../interfaces/index.ts';
+import { type ContainerFacts, containerName, hasHealthcheck, networkModeOf } from '../engine/container-facts.ts';
+import { notingMisspelt } from '../labels/lint.ts';
+import { type Applied, isTrue, readingVariables } from '../labels/parse.ts';
+import { skippedMax } from '../limits.ts';
+import type { Settings } from '../settings.ts';
+import { chosenAddress, internalOf } from './address.ts';
+import { refuseContainer, refuseOneOff } from './container-filter.ts';
+import { parsePortList, parsePorts, textOfPorts } from './container-port.ts';
+import { byFlag, byLabel, forPort, type Setting, type Skipped } from './decisions.ts';
+import { isGroup } from './naming.ts';
+import { Notes, printable } from './notes.ts';
+import { findingCandidates } from './port-candidates.ts';
+import { type DesiredService, ServiceBuilder } from './service-builder.ts';
+import type { Candidate } from './service-candidate.ts';
+
+export interface Mapping {
+  readonly services: readonly DesiredService[];
+  readonly skipped: readonly Skipped[];
+  /** What was mended or dropped, with the variable at fault. */
+  readonly notes: readonly string[];
+}
+
+/** Maps one running container. */
+export function mapContainer(facts: ContainerFacts, settings: Settings): Mapping {
+  return atOnce(mappingContainer(facts, settings));
+}
+
+/** The same as a generator that yields often. It never throws, so that one container cannot affect the others. */
+export function* mappingContainer(facts: ContainerFacts, settings: Settings): Generator<void, Mapping> {
+  try {
+    return yield* mappingPorts(facts, settings);
+  } catch (error) {
+    const reason = printable(`the container could not be mapped to services: ${String(error)}`);
+    const skipped = { port: '', reason, hint: 'check its labels, and report this as a bug', set: [], meant: false };
+    return { services: [], skipped: [skipped], notes: [reason] };
+  }
+}
+
+function* mappingPorts(facts: ContainerFacts, settings: Settings): Generator<void, Mapping> {
+  const { inspect } = facts;
+  const notes = new Notes();
+  const none = (skipped: Skipped): Mapping => ({ services: [], skipped: [skipped], notes: [] });
+  const variables = yield* readingVariables(inspect, settings.namespace, notes);
+  const general = variables.for(undefined);
+  const refused = refuseContainer(inspect, settings) ?? refuseOneOff(inspect, general);
+  if (refused !== undefined) return none(refused);
+  if (settings.delayUntilHealthy && hasHealthcheck(inspect) && facts.everHealthy !== true) {
+    return none({
+      port: '',
+      reason: 'waits until its HEALTHCHECK is healthy',
+      hint: 'switch off delay-until-healthy',
+      set: [byFlag('delayUntilHealthy', 'false')],
+      meant: true,
+    });
+  }
+  const found = yield* findingCandidates(facts, settings.engine.podman, {
+    declared: general.filled('port'),
+    internal: internalOf(general, settings).value,
+    hasAddress: facts.task !== undefined || chosenAddress(facts, general, settings)?.address !== undefined,
+    isNamed: (port) => variables.areAbout(port),
+  });
+  if ('refused' in found) return none(found.refused);
+
+  const build = new ServiceBuilder(facts, settings, notes);
+  notes.addAll(found.notes);
+  yield* notingMisspelt(inspect, variables, found.candidates, notes);
+  const several = found.candidates.length > 1;
+  const unreachable: Skipped[] = [];
+  const unwanted: Skipped[] = [];
+  const wanted: Candidate[] = [];
+  for (const candidate of found.candidates) {
+    const { reach, text, port } = candidate;
+    const applied = variables.for(candidate);
+    if (reach.kind === 'unpublished' && !internalOf(applied, settings).value) {
+      const { reason, hint, set, meant } = reach;
+      // What is set for one port of several must not touch the others.
+      const own = several ? set.map((setting) => forPort(setting, port)) : set;
+      unreachable.push(ignoredBy(candidate, applied, notes) ?? { port: text, reason, hint, set: own, meant });
+    } else {
+      const reason = refusePort(candidate, applied, settings, notes);
+      if (reason === undefined) wanted.push(candidate);
+      else unwanted.push(reason);
+    }
+    yield;
+  }
+  const reachable = wanted.length + unwanted.length;
+  const group = isGroup(settings.naming, reachable + found.counted, wanted.length);
+  for (const candidate of wanted) {
+    if (build.isFull) break;
+    const applied = variables.for(candidate);
+    const bindings = candidate.reach.kind === 'published' ? candidate.reach.bindings : [undefined];
+    const internal = internalOf(applied, settings).value;
+    // Inside a network there is one way in, however often the port is published.
+    for (const binding of internal ? bindings.slice(0, 1) : bindings) {
+      yield* build.adding(candidate, binding, applied, group);
+      yield;
+    }
+  }
+  if (reachable === 0 && asksForPortless(general)) yield* build.addingPortless(general);
+  const skipped = [...found.passedOver, ...unreachable, ...unwanted, ...build.skipped];
+  if (found.candidates.length === 0 && build.services.length === 0 && skipped.length === 0) {
+    skipped.push(withoutPorts(facts, internalOf(general, settings).value));
+  }
+  const joined = yield* joiningRuns(skipped);
+  if (joined.length > skippedMax) notes.add(`only the first ${skippedMax} ports that are not registered are listed`);
+  return { services: build.services, skipped: joined.slice(0, skippedMax), notes: notes.list() };
+}
+
+/** `SERVICE_REGISTER=true` or `SERVICE_PORT=0`; a port that was named and cannot be reached is another matter. */
+function asksForPortless(applied: Applied): boolean {
+  if (isIgnored(applied)) return false;
+  const port = applied.filled('port');
+  if (port !== undefined && parsePortList(port.value.split(','), 1).length > 0) return false;
+  return applied.flag('register')?.value === true || port !== undefined;
+}
+
+function isIgnored(applied: Applied): boolean {
+  const ignore = applied.filled('ignore');
+  return ignore !== undefined && (!ignore.dotted || isTrue(ignore.value));
+}
+
+function ignoredBy(candidate: Candidate, applied: Applied, notes: Notes): Skipped | undefined {
+  const ignore = applied.filled('ignore');
+  if (ignore === undefined || !isIgnored(applied)) return undefined;
+  if (!isTrue(ignore.value)) {
+    notes.add(`${ignore.source}=${ignore.value} ignores the port, as any value does; remove it to register the port`);
+  }
+  const reason = `ignored by ${ignore.source}`;
+  return { port: candidate.text, reason, hint: `remove ${ignore.source}`, set: [], meant: true };
+}
+
+/** IGNORE and `-explicit`. */
+function refusePort(candidate: Candidate, applied: Applied, settings: Settings, notes: Notes): Skipped | undefined {
+  const ignored = ignoredBy(candidate, applied, notes);
+  if (ignored !== undefined) return ignored;
+  // Who names a port to register is explicit enough.
+  if (settings.explicit && applied.filled('name') === undefined && candidate.saidBy === undefined) {
+    return {
+      port: candidate.text,
+      reason: '-explicit is on and no name is given',
+      hint: `set SERVICE_NAME or SERVICE_${candidate.port}_NAME`,
+      set: [byLabel(`SERVICE_${candidate.port}_NAME`)],
+      meant: true,
+    };
+  }
+  return undefined;
+}
+
+/** A container that neither exposes nor publishes anything, and what its network mode lets one do about it. */
+function withoutPorts({ inspect, owner }: ContainerFacts, internal: boolean): Skipped {
+  const skipped = (hint: string, ...set: readonly Setting[]): Skipped => ({
+    port: '',
+    reason: 'no exposed or published ports',
+    hint,
+    set: [...set, byLabel('SERVICE_REGISTER', 'true', 'registers the container without a port')],
+    meant: true,
+  });
+  if (owner !== undefined && !internal) {
+    const ports = owner.NetworkSettings?.Ports ?? {};
+    const published = parsePortList(Object.keys(ports).filter((key) => (ports[key] ?? []).length > 0));
+    const name = containerName(owner);
+    if (published.length > 0) {
+      return skipped(
+        `set SERVICE_PORT to the port it listens on; published by ${name}, whose network it uses: ${textOfPorts(published)}`,
+        byLabel('SERVICE_PORT', String(published[0]!.port)),
+      );
+    }
+    if (networkModeOf(owner) !== 'host') {
+      return skipped(`publish its port for ${name}, whose network it uses, and set SERVICE_PORT to it here`);
+    }
+  }
+  if (internal || networkModeOf(owner ?? inspect) === 'host') {
+    return skipped('set SERVICE_PORT to the port it listens on', byLabel('SERVICE_PORT'));
+  }
+  return skipped('publish a port with -p, add EXPOSE to the image, or set SERVICE_REGISTER=true');
+}
+
+/** Ports in a row that are left out for one reason are told as a range from so many on. */
+const runMin = 10;
+
+/** Media servers expose ten thousand ports at a time; nobody reads as many sentences. */
+function* joiningRuns(skipped: readonly Skipped[]): Generator<void, readonly Skipped[]> {
+  if (skipped.length < runMin) return skipped;
+  const joined: Skipped[] = [];
+  for (let at = 0; at < skipped.length && joined.length <= skippedMax;) {
+    const first = skipped[at]!;
+    let end = at + 1;
+    while (end < skipped.length && follows(skipped[end - 1]!, skipped[end]!)) {
+      end++;
+      yield;
+    }
+    if (end - at < runMin) joined.push(...skipped.slice(at, end));
+    else {
+      const [from, protocol] = first.port.split('/');
+      const range = `${from}-${skipped[end - 1]!.port.split('/')[0]}`;
+      const set = first.set.map((setting): Setting => ({
+        ...setting,
+        name: setting.name.replace(`_${from}_`, `_${range}_`).replace(`${from}/`, `${range}/`),
+        ...(setting.what === 'port' ? { value: range } : {}),
+      }));
+      joined.push({ ...first, port: `${range}/${protocol}`, set });
+    }
+    at = end;
+  }
+  return joined;
+}
+
+function follows(a: Skipped, b: Skipped): boolean {
+  const [[portA], [portB]] = [parsePorts(a.port), parsePorts(b.port)];
+  return (
+    portA !== undefined &&
+    portB?.port === portA.port + 1 &&
+    portB.protocol === portA.protocol &&
+    a.reason === b.reason &&
+    a.hint.replaceAll(String(portA.port), '') === b.hint.replaceAll(String(portB.port), '')
+  );
+}

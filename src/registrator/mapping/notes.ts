@@ -1,0 +1,33 @@
+/** The notes of one container. They quote its labels and reach the log and the API, so they are limited and redacted. */
+import { noteLengthMax, notesMax } from '../limits.ts';
+import { withoutUrlSecrets } from './secrets.ts';
+
+export class Notes {
+  readonly #notes = new Set<string>();
+  #isIncomplete = false;
+
+  add(note: string): void {
+    if (this.#notes.size < notesMax) this.#notes.add(printable(note));
+    else this.#isIncomplete ||= !this.#notes.has(printable(note));
+  }
+
+  addAll(notes: Iterable<string>): void {
+    for (const note of notes) this.add(note);
+  }
+
+  /** Adds a note that explains why services are missing; such a note is kept even when the list is full. */
+  addImportant(note: string): void {
+    this.#notes.add(printable(note));
+  }
+
+  list(): string[] {
+    return [...this.#notes, ...(this.#isIncomplete ? [`only the first ${notesMax} notes are shown`] : [])];
+  }
+}
+
+/** Redacts the text and shortens it in the middle, because a note ends with its advice. */
+export function printable(text: string): string {
+  const safe = withoutUrlSecrets(text);
+  if (safe.length <= noteLengthMax) return safe;
+  return `${safe.slice(0, noteLengthMax / 2)}…${safe.slice(1 - noteLengthMax / 2)}`;
+}

@@ -1,0 +1,120 @@
+/**
+ * Which ports of a container may become services, and how each can be reached: through bindings of the host, directly
+ * on the host (host network), at an address of its own, or only inside a network.
+ */
+import { mapping, type PortBinding, selecting } from '../../interfaces/index.ts';
+import { type ContainerFacts, containerName, networkModeOf, networkOwnerOf } from '../engine/container-facts.ts';
+import { portsMax } from '../limits.ts';
+import { pairBindings } from './bindings.ts';
+import { type ContainerPort, isAmong, parsePortList, sortPorts } from './container-port.ts';
+import { byPublishing, type Skipped } from './decisions.ts';
+import { chooseDeclared, type Choice, type PortWishes } from './declared-port.ts';
+import { lanNetworksOf } from './networks.ts';
+import type { Candidate, Reach } from './service-candidate.ts';
+import { isPauseOf, notPublished, whyUnpublished, withoutNetwork } from './unpublished.ts';
+
+/** @property refused why there can be no port at all. */
+export type Candidates = Choice | { readonly refused: Skipped };
+
+/**
+ * The generator yields often, because a container may have tens of thousands of ports.
+ * @param podman Podman leaves unpublished ports out of the runtime map, which must not look like macvlan.
+ */
+export function* findingCandidates(
+  facts: ContainerFacts,
+  podman: boolean,
+  wishes: PortWishes,
+): Generator<void, Candidates> {
+  const { inspect } = facts;
+  const refuse = (reason: string, hint: string): Candidates => ({
+    refused: { port: '', reason, hint, set: [], meant: false },
+  });
+  const ownerRef = networkOwnerOf(inspect);
+  const network = ownerRef === undefined ? inspect : facts.owner;
+  if (network === undefined) {
+    return refuse(`waits for the container ${ownerRef} whose network it uses`, 'start that container');
+  }
+  if (ownerRef !== undefined && network.State?.Running !== true) {
+    return refuse(`the container ${ownerRef} whose network it uses is not running`, 'start that container');
+  }
+  const mode = networkModeOf(network);
+  const elsewhere = mode === 'none' ? withoutNetwork(network) : undefined;
+  if (elsewhere !== undefined && !wishes.hasAddress) return { refused: { port: '', ...elsewhere } };
+  if (mode.startsWith('container:')) {
+    return refuse(`the owner of its network, ${ownerRef}, has no network of its own`, 'join the network of its owner');
+  }
+
+  const runtime = new Map<string, readonly PortBinding[]>();
+  const runtimePorts = network.NetworkSettings?.Ports ?? {};
+  const listed = Object.keys(runtimePorts);
+  const published: ContainerPort[] = [];
+  for (const key of listed) {
+    const bindings = runtimePorts[key] ?? [];
+    for (const port of bindings.length === 0 ? [] : parsePortList([key], portsMax + 1 - published.length)) {
+      runtime.set(port.text, [...(runtime.get(port.text) ?? []), ...bindings]);
+      published.push(port);
+    }
+    yield;
+  }
+  const direct = listed.length === 0 && lanNetworksOf(facts, network, podman).length > 0;
+  const reachOf = (port: ContainerPort): Reach => {
+    if (elsewhere !== undefined) return { kind: 'elsewhere', ...elsewhere };
+    if (mode === 'host') return { kind: 'host' };
+    if (direct) return { kind: 'direct' };
+    const mesh = facts.mesh?.find(({ text }) => text === port.text);
+    if (mesh !== undefined) {
+      const bindings = [{ ipv4: { address: '0.0.0.0', port: mesh.publishedPort } }];
+      return { kind: 'published', bindings, because: "published by swarm's mesh on every node" };
+    }
+    const bindings = pairBindings(runtime.get(port.text) ?? []);
+    if (bindings.length === 0) return { kind: 'unpublished', ...whyUnpublished(facts, network, port) };
+    const because = ownerRef === undefined ? 'published by the engine' : `published by ${containerName(network)}`;
+    return { kind: 'published', bindings, because };
+  };
+
+  const exposed = parsePortList(Object.keys(inspect.Config?.ExposedPorts ?? {}), portsMax + 1);
+  yield;
+  const own = ownerRef === undefined ? [...published, ...parsePortList(listed, portsMax + 1)] : [];
+  yield;
+  const isPublished = ({ text }: ContainerPort): boolean => runtime.has(text);
+  const lent = isPauseOf(network, inspect) && !exposed.some(isPublished) ? published : [];
+  // At the limit, published ports take precedence over those that are only exposed.
+  const known = [
+    ...new Map([...lent, ...(facts.mesh ?? []), ...own, ...exposed].map((port) => [port.text, port])).values(),
+  ];
+  yield;
+  const all = sortPorts(known.slice(0, portsMax));
+  yield;
+  // On the host's network the engine drops `-p`, but it is still the user's word on which ports count.
+  const bound = mode === 'host' ? parsePortList(Object.keys(inspect.HostConfig?.PortBindings ?? {})) : [];
+  const isBound = isAmong(bound);
+  const counts = (port: ContainerPort): boolean => bound.length === 0 || isBound(port) || wishes.isNamed(port);
+  const counted = yield* selecting(sortPorts([...bound, ...all]), counts);
+  const found = yield* mapping(counted, (port): Candidate => ({ ...port, reach: reachOf(port) }));
+  const unbound = yield* mapping(
+    all.filter((port) => !counts(port)),
+    unboundPort,
+  );
+  const chosen = chooseDeclared(found, wishes, reachOf, (port) => {
+    return isBound(port) || (ownerRef === undefined && reachOf(port).kind === 'published');
+  });
+  return {
+    ...chosen,
+    passedOver: [...unbound, ...chosen.passedOver],
+    notes: [
+      ...chosen.notes,
+      ...(known.length > portsMax ? [`at most ${portsMax} ports of a container are read; the others are ignored`] : []),
+    ],
+    counted: unbound.length + chosen.counted,
+  };
+}
+
+function unboundPort({ text, port }: ContainerPort): Skipped {
+  return {
+    port: text,
+    reason: `${notPublished}, as other ports of the container are`,
+    hint: `publish it, too: -p ${port}:${port}; on the host network that only says which ports count`,
+    set: [byPublishing(text, String(port))],
+    meant: true,
+  };
+}

@@ -1,0 +1,453 @@
+/**
+ * The services of one container: for each endpoint a name, an ID, tags, metadata and checks, with the reason of each.
+ */
+import {
+  type CheckDefinition,
+  consulServiceId,
+  consulServiceName,
+  type ServiceDefinition,
+  serviceNameDnsProblem,
+  serviceTagDnsProblem,
+} from '../../model/index.ts';
+import { type ContainerFacts, containerName, shortId } from '../engine/container-facts.ts';
+import { ContainerTemplates } from '../labels/container-templates.ts';
+import type { Template } from '../labels/go-template.ts';
+import { misreadOf } from '../labels/lint.ts';
+import { type Applied, isMetadataKey } from '../labels/parse.ts';
+import {
+  checksMax,
+  containerSizeMax,
+  namesPerPortMax,
+  serviceIdLengthMax,
+  serviceSizeMax,
+  servicesMax,
+  tagsPerServiceMax,
+} from '../limits.ts';
+import { markOf, sealed } from '../reconcile/ownership.ts';
+import type { Settings } from '../settings.ts';
+import { locate, type Place } from './address.ts';
+import type { HostBinding } from './bindings.ts';
+import { checkTargetOf } from './check-target.ts';
+import { buildChecks, type FedCheck } from './checks.ts';
+import { byFlag, byLabel, type Decision, type Setting, type Skipped } from './decisions.ts';
+import { buildMeta } from './meta.ts';
+import { defaultId, namesFor, orchestratorName } from './naming.ts';
+import { chooseNetwork } from './networks.ts';
+import type { Notes } from './notes.ts';
+import { withoutUrlPasswords } from './secrets.ts';
+import type { Candidate } from './service-candidate.ts';
+import { splitTags, unique } from './tags.ts';
+
+export interface DesiredService {
+  readonly id: string;
+  /** Complete, with our mark in Meta. */
+  readonly definition: ServiceDefinition & { readonly id: string };
+  readonly fed: readonly FedCheck[];
+  /** `80/tcp`, "0" without port. */
+  readonly port: string;
+  readonly decisions: readonly Decision[];
+  /** Whether the ID is `<host name>:<container name>:<port>`, which no other container has. */
+  readonly hasDefaultId: boolean;
+  /** Whether the engine reports the port, and not only a label. */
+  readonly hasOwnPort: boolean;
+  /** The same for the address. */
+  readonly hasOwnAddress: boolean;
+}
+
+/** The port and binding that a service stands for; both are undefined for a service without a port. */
+interface Origin {
+  readonly candidate: Candidate | undefined;
+  readonly binding: HostBinding | undefined;
+}
+
+export class ServiceBuilder {
+  readonly services: DesiredService[] = [];
+  readonly skipped: Skipped[] = [];
+  readonly #notes: Notes;
+  readonly #templates: ContainerTemplates;
+  readonly #facts: ContainerFacts;
+  readonly #settings: Settings;
+  readonly #ids = new Set<string>();
+  /** Whether a further binding of the same port comes, which then takes a longer ID. */
+  readonly #portsDone = new Set<string>();
+  readonly #builtIds = new Set<string>();
+  #checks = 0;
+  #size = 0;
+  #isFull = false;
+
+  constructor(facts: ContainerFacts, settings: Settings, notes: Notes) {
+    this.#facts = facts;
+    this.#settings = settings;
+    this.#notes = notes;
+    this.#templates = new ContainerTemplates(facts, settings, notes);
+  }
+
+  /** Whether the container has reached a limit, so that no further service is added. */
+  get isFull(): boolean {
+    return this.#isFull;
+  }
+
+  /** Adds the services of one port and binding. */
+  *adding(
+    candidate: Candidate,
+    binding: HostBinding | undefined,
+    applied: Applied,
+    group: boolean,
+  ): Generator<void, void> {
+    const located = locate(this.#facts, candidate, binding, applied, this.#settings);
+    if ('reason' in located) {
+      this.skipped.push({ port: candidate.text, ...located });
+      return;
+    }
+    const further = this.#portsDone.has(candidate.text) && binding !== undefined ? bindingText(binding) : '';
+    this.#portsDone.add(candidate.text);
+    const names = namesFor(this.#facts, candidate, applied, this.#settings, group);
+    const id = this.#chooseId(candidate, applied, further);
+    yield* this.#addingNamed(
+      names,
+      id,
+      located,
+      applied,
+      group,
+      { candidate, binding },
+      further === '' ? candidate.text : `${candidate.text}@${further}`,
+    );
+  }
+
+  /** A service without port. */
+  *addingPortless(applied: Applied): Generator<void, void> {
+    const located = locate(this.#facts, undefined, undefined, applied, this.#settings);
+    if ('reason' in located) {
+      this.skipped.push({ port: '', ...located });
+      return;
+    }
+    const because = (applied.filled('port') ?? applied.filled('register'))!.source;
+    const decisions = located.decisions.map((each) =>
+      each.what === 'port' ? { ...each, because, set: [byLabel('SERVICE_PORT')] } : each,
+    );
+    const names = namesFor(this.#facts, undefined, applied, this.#settings, false);
+    const own = applied.filled('id');
+    const id = own
+      ? { id: own.value, because: own.source }
+      : { id: defaultId(this.#facts, 0, 'tcp', this.#settings.hostname), because: 'host name, container name, port' };
+    const origin = { candidate: undefined, binding: undefined };
+    yield* this.#addingNamed(names, id, { ...located, decisions }, applied, false, origin, '0');
+  }
+
+  #chooseId(candidate: Candidate, applied: Applied, further: string): { id: string; because: string } {
+    const plain = defaultId(this.#facts, candidate.port, candidate.protocol, this.#settings.hostname);
+    const suffix = further === '' ? '' : `:${further}`;
+    const own = applied.filled('id');
+    if (own !== undefined) {
+      const id = `${own.value}${suffix}`;
+      if (!this.#ids.has(id)) {
+        this.#ids.add(id);
+        return { id, because: own.source };
+      }
+      this.#notes.add(
+        `${own.source}=${own.value} names several services of the container; ${candidate.text} gets ${plain}${suffix}; write SERVICE_${candidate.port}_ID`,
+      );
+    }
+    const id = `${plain}${suffix}`;
+    this.#ids.add(id);
+    return {
+      id,
+      because: suffix === '' ? 'host name, container name, port' : `a further binding of ${candidate.text}`,
+    };
+  }
+
+  /** The main service, one more for each further name, and aliases that follow the main one's health. */
+  *#addingNamed(
+    chosen: { readonly names: readonly string[]; readonly because: string },
+    id: { readonly id: string; readonly because: string },
+    located: Place,
+    applied: Applied,
+    group: boolean,
+    origin: Origin,
+    portKey: string,
+  ): Generator<void, void> {
+    const { candidate } = origin;
+    this.#notes.addAll(located.notes);
+    // With several ports only the port's own label sets exactly this value.
+    const own = (key: string, value: string): Setting =>
+      byLabel(group && candidate !== undefined ? `SERVICE_${candidate.port}_${key}` : `SERVICE_${key}`, value);
+    const push = (
+      name: string,
+      serviceId: string,
+      key: string,
+      alias: { of: string; because: string } | undefined,
+    ): void => {
+      const decisions: Decision[] = [
+        {
+          what: 'name',
+          value: name,
+          because: alias?.because ?? chosen.because,
+          set: alias === undefined ? this.#waysToName(own, name, applied) : [byLabel('SERVICE_ALIAS', name)],
+        },
+        { what: 'id', value: serviceId, because: id.because, set: [own('ID', serviceId)] },
+        ...located.decisions,
+      ];
+      this.#push(name, serviceId, key, located, applied, origin, decisions, alias?.of);
+    };
+    const alias = applied.filled('alias');
+    const suffix = candidate !== undefined && group && alias?.scope.kind === 'all' ? `-${candidate.port}` : '';
+    const aliases = (alias?.value.split(',') ?? []).map((each) => each.trim()).filter((each) => each !== '');
+    const names = unique([...chosen.names, ...aliases.map((each) => `${each}${suffix}`)]);
+    if (names.length > namesPerPortMax) {
+      this.#notes.addImportant(
+        `a port may have at most ${namesPerPortMax} names and aliases; the others are not registered`,
+      );
+    }
+    for (const [index, name] of names.slice(0, namesPerPortMax).entries()) {
+      if (this.#isFull) return;
+      if (index === 0) push(name, id.id, portKey, undefined);
+      else if (index < chosen.names.length) push(name, `${id.id}:${name}`, `${portKey}#${name}`, undefined);
+      else push(name, `${id.id}:${name}`, `${portKey}#${name}`, { of: id.id, because: alias!.source });
+      yield;
+    }
+  }
+
+  #waysToName(own: (key: string, value: string) => Setting, name: string, applied: Applied): readonly Setting[] {
+    const called = applied.filled('name') === undefined ? orchestratorName(this.#facts) : undefined;
+    if (called === undefined || called.name === name) return [own('NAME', name)];
+    const { source } = called;
+    return [own('NAME', called.name), byFlag('nameFrom', source, `names all containers as ${source} does`)];
+  }
+
+  #push(
+    name: string,
+    id: string,
+    portKey: string,
+    located: Place,
+    applied: Applied,
+    { candidate, binding }: Origin,
+    decisions: Decision[],
+    aliasOf: string | undefined,
+  ): void {
+    const { inspect } = this.#facts;
+    const settings = this.#settings;
+    // Refused services count too, because the limit is also one of work.
+    this.#size += applied.size + name.length;
+    if (!this.#hasRoom()) return;
+    const refusal = this.#refusalOf(name, id);
+    if (refusal !== undefined) {
+      this.#refuse(candidate, refusal);
+      return;
+    }
+    const unasked = serviceNameDnsProblem(name);
+    if (unasked !== undefined) {
+      this.#notes.add(
+        `${decisions[0]!.because}: nobody can ask DNS for a service named ${JSON.stringify(name)}, ${unasked}; set SERVICE_NAME to letters, digits and dashes`,
+      );
+    }
+    const network = chooseNetwork(this.#facts.owner ?? inspect, applied, settings);
+    const render = (source: string, template: string | Template): string =>
+      this.#templates.render(source, template, network?.name ?? '');
+    const protocol = candidate?.protocol ?? 'tcp';
+    const tagVariable = applied.get('tags');
+    const tagTemplate = applied.filled('template_tags');
+    const fromLabels = unique([
+      ...splitTags(tagVariable?.value ?? ''),
+      ...(tagTemplate ? splitTags(render(tagTemplate.source, tagTemplate.value)) : []),
+    ]);
+    const fromSettings = unique([
+      ...splitTags(render('-tags', settings.tagsTemplate)),
+      ...(protocol === 'tcp' ? [] : [protocol]),
+    ]);
+    if (Math.max(fromLabels.length, fromSettings.length) > tagsPerServiceMax) {
+      this.#notes.addImportant(`a service may have at most ${tagsPerServiceMax} tags; the others are dropped`);
+    }
+    const tags = unique([...fromLabels.slice(0, tagsPerServiceMax), ...fromSettings.slice(0, tagsPerServiceMax)]);
+    for (const tag of tags) {
+      const problem = serviceTagDnsProblem(tag);
+      if (problem !== undefined) {
+        this.#notes.add(`nobody can ask DNS for the tag ${JSON.stringify(tag)}, ${problem}; over HTTP it is found`);
+      }
+    }
+    const tagSources = [tagVariable?.source, tagTemplate?.source, settings.tags === '' ? undefined : '-tags'];
+    const tagsBecause = tagSources.filter((each) => each !== undefined).join(', ');
+    decisions.push({
+      what: 'tags',
+      value: withoutUrlPasswords(tags.map((tag) => tag.replaceAll(',', String.raw`\,`)).join(',')),
+      because: tagsBecause || (tags.length === 0 ? 'no label sets any' : `${protocol} port`),
+      set: [
+        byLabel(tagVariable?.name ?? 'SERVICE_TAGS', tagVariable && withoutUrlPasswords(tagVariable.value)),
+        ...(settings.tags === '' ? [] : [byFlag('tags', settings.tags)]),
+      ],
+    });
+
+    const { meta, notes } = buildMeta(
+      [
+        ...(settings.autoMeta ? this.#autoMeta() : []),
+        ...settings.metaTemplates.map(([key, template]) => ({
+          key,
+          value: render(`meta template "${key}"`, template),
+          source: `meta template "${key}"`,
+        })),
+        ...[...applied.all()].flatMap(({ key, value, source }) => {
+          if (key.startsWith('template_meta_')) {
+            return [{ key: key.slice('template_meta_'.length), value: render(source, value), source }];
+          }
+          return isMetadataKey(key) ? [{ key, value, source }] : [];
+        }),
+      ],
+      markOf({ engine: settings.engine.id, container: inspect.Id, port: portKey }),
+    );
+    this.#notes.addAll(notes);
+
+    const endpoint = { facts: this.#facts, candidate, binding, place: located, containerAddress: network?.address };
+    const built = buildChecks(
+      {
+        serviceId: id,
+        inspect,
+        address: located.address,
+        port: located.port,
+        protocol,
+        containerPort: candidate?.port ?? located.port,
+        target: (over) => checkTargetOf(endpoint, over, settings),
+        note: this.#facts.note,
+        misread: aliasOf === undefined ? misreadOf(applied) : [],
+      },
+      applied,
+      settings,
+    );
+    const aliasCheck: CheckDefinition | undefined =
+      aliasOf === undefined ? undefined : { id: `service:${id}`, name: `Alias of ${aliasOf}`, aliasService: aliasOf };
+    if (aliasOf === undefined) this.#notes.addAll(built.notes);
+    const checks = aliasCheck ? [aliasCheck] : built.checks;
+    const fed = aliasCheck ? [] : built.fed;
+    const definition = sealed(
+      {
+        id,
+        name,
+        address: located.address,
+        port: located.port,
+        tags,
+        meta,
+        ...(located.tagged === undefined ? {} : { taggedAddresses: located.tagged }),
+        ...this.#extras(applied),
+        checks,
+      },
+      new Set(fed.map((each) => each.checkId)),
+    );
+    const service: DesiredService = {
+      id,
+      hasDefaultId: id === defaultId(this.#facts, candidate?.port ?? 0, protocol, settings.hostname),
+      hasOwnPort: candidate !== undefined && (binding !== undefined || candidate.saidBy === undefined),
+      hasOwnAddress: located.isAddressFromLabel !== true,
+      definition,
+      fed,
+      port: portKey,
+      decisions: [
+        ...decisions,
+        ...(aliasCheck
+          ? [
+              {
+                what: `check service:${id}`,
+                value: `alias of ${aliasOf}`,
+                because: applied.filled('alias')!.source,
+                set: [],
+              },
+            ]
+          : built.decisions),
+      ],
+    };
+    // Each check record in the catalog repeats the name and the tags of its service.
+    const size = JSON.stringify(service).length + checks.length * (name.length + tags.join().length);
+    this.#size += size;
+    if (size > serviceSizeMax) {
+      const reason = `a service with its checks may have at most ${serviceSizeMax} characters`;
+      this.#refuse(candidate, { reason, hint: 'shorten its labels' });
+      return;
+    }
+    this.#checks += checks.length;
+    if (!this.#hasRoom()) return;
+    this.#builtIds.add(id);
+    this.services.push(service);
+  }
+
+  #hasRoom(): boolean {
+    let limit: string;
+    if (this.services.length >= servicesMax) limit = `${servicesMax} services`;
+    else if (this.#checks > checksMax) limit = `${checksMax} checks`;
+    else if (this.#size > containerSizeMax) limit = `${containerSizeMax} characters of service definitions`;
+    else return true;
+    this.#isFull = true;
+    this.#notes.addImportant(
+      `a container may have at most ${limit}; only the first ${this.services.length} services are registered; leave out port ranges with SERVICE_<from>-<to>_IGNORE`,
+    );
+    return false;
+  }
+
+  #refusalOf(name: string, id: string): Pick<Skipped, 'reason' | 'hint'> | undefined {
+    // DNS and the catalog ignore the case of names and IDs.
+    if (name.toLowerCase() === consulServiceName) {
+      return {
+        reason: `the name "${consulServiceName}" is reserved for the servers`,
+        hint: 'set another SERVICE_NAME',
+      };
+    }
+    if (id.toLowerCase() === consulServiceId) {
+      return { reason: `the ID "${consulServiceId}" is reserved for the servers`, hint: 'set another SERVICE_ID' };
+    }
+    if (id.length > serviceIdLengthMax) {
+      const reason = `a service ID may have at most ${serviceIdLengthMax} characters`;
+      return { reason, hint: 'set a shorter SERVICE_ID or SERVICE_NAME' };
+    }
+    if (!this.#builtIds.has(id)) return undefined;
+    return { reason: `two services of the container have the ID ${id}`, hint: 'set another SERVICE_ID' };
+  }
+
+  #refuse(candidate: Candidate | undefined, { reason, hint }: Pick<Skipped, 'reason' | 'hint'>): void {
+    this.skipped.push({ port: candidate?.text ?? '', reason, hint, set: [], meant: false });
+    this.#notes.add(`${reason}; ${hint}`);
+  }
+
+  /** Weights, tag override, token. */
+  #extras(applied: Applied): Partial<ServiceDefinition> {
+    const weight = (key: string, min: number): number | undefined => {
+      const variable = applied.filled(key);
+      if (variable === undefined) return undefined;
+      const value = /^\d{1,5}$/.test(variable.value) ? Number(variable.value) : -1;
+      if (value >= min && value <= 65_535) return value;
+      this.#notes.add(`${variable.source}: "${variable.value}" is no weight from ${min} to 65535; ignored`);
+      return undefined;
+    };
+    const passing = weight('weights_passing', 1);
+    const warning = weight('weights_warning', 0);
+    const tokenName = applied.filled('token');
+    const { tokens } = this.#settings;
+    const token = tokenName && Object.hasOwn(tokens, tokenName.value) ? tokens[tokenName.value] : undefined;
+    if (tokenName !== undefined && token === undefined) {
+      this.#notes.add(
+        `${tokenName.source}: there is no token of this name; add it to registrator.tokens in the agent's configuration (a label holds a token's name, never the token)`,
+      );
+    }
+    return {
+      ...(passing === undefined && warning === undefined
+        ? {}
+        : { weights: { Passing: passing ?? 1, Warning: warning ?? 1 } }),
+      ...(applied.flag('enable_tag_override')?.value === true ? { enableTagOverride: true } : {}),
+      ...(token === undefined ? {} : { token }),
+    };
+  }
+
+  #autoMeta(): { key: string; value: string; source: string }[] {
+    const { inspect } = this.#facts;
+    const image = inspect.Config?.Image ?? '';
+    const values: Readonly<Record<string, string>> = {
+      'container-id': shortId(inspect.Id),
+      'container-name': containerName(inspect),
+      image,
+      'image-tag': /:([^/:]+)$/.exec(image.replace(/@.*$/, ''))?.[1] ?? 'latest',
+      'engine-host': this.#settings.engine.name,
+    };
+    return Object.entries(values).map(([key, value]) => ({ key, value, source: 'automatic Meta' }));
+  }
+}
+
+/** `9002` for a wildcard, `10.0.0.2:9002` for a specific address. */
+function bindingText(binding: HostBinding): string {
+  const { address, port } = (binding.ipv4 ?? binding.ipv6)!;
+  return address === '0.0.0.0' || address === '::' ? String(port) : `${address}:${port}`;
+}

@@ -1,0 +1,101 @@
+/**
+ * Why no port of the host leads to a port of a container, and what to do about it that this container's network mode and
+ * orchestrator accept.
+ */
+import type { ContainerInspect } from '../../interfaces/index.ts';
+import { type ContainerFacts, containerName, ecsLabels, labelsOf, swarmLabels } from '../engine/container-facts.ts';
+import type { ContainerPort } from './container-port.ts';
+import { byLabel, byPublishing, type Skipped } from './decisions.ts';
+import { ingressNetwork, onlyInternalNetworks } from './networks.ts';
+
+/** Everyday beginning of a reason; logged more quietly than others. */
+export const notPublished = 'not published on the host';
+
+/** Why no port of the host leads to a port of the container, and what this container's engine accepts to change it. */
+export function whyUnpublished(
+  facts: ContainerFacts,
+  network: ContainerInspect,
+  { port, protocol, text }: ContainerPort,
+): Omit<Skipped, 'port'> {
+  const { inspect } = facts;
+  const internally = byLabel(
+    'SERVICE_INTERNAL',
+    'true',
+    'registers the address that callers on the same container network use',
+  );
+  const ignore = byLabel('SERVICE_IGNORE', 'yes', 'says that this is meant');
+  const publish = byPublishing(text, String(port), 'publishes the port on this host');
+  const set = [publish, internally, ignore];
+  if (inspect !== network) {
+    const owner = containerName(network);
+    return {
+      reason: `${notPublished} by ${owner}, whose network it uses`,
+      hint: `publish it there: -p ${port}:${port} for ${owner}; or set SERVICE_INTERNAL=true`,
+      set: [{ ...publish, container: owner }, internally, ignore],
+      meant: false,
+    };
+  }
+  if (onlyInternalNetworks(facts)) {
+    const asked = inspect.HostConfig?.PortBindings ?? {};
+    return {
+      reason: `${notPublished}: its network is internal, where nothing is published`,
+      hint: 'attach it to another network, too, or set SERVICE_INTERNAL=true for callers on the same network',
+      set: [internally, ignore],
+      meant: !Object.hasOwn(asked, text) && !(protocol === 'tcp' && Object.hasOwn(asked, port)),
+    };
+  }
+  const labels = labelsOf(inspect);
+  if (facts.mesh === undefined && labels[swarmLabels.service] !== undefined && isOnIngress(inspect)) {
+    return {
+      reason: `${notPublished}; what swarm's mesh publishes, only managers know`,
+      hint: 'publish it with mode=host, or run the registrator on a manager',
+      set: [internally, ignore],
+      meant: false,
+    };
+  }
+  if (labels[ecsLabels.task] !== undefined) {
+    const hint = 'add it to portMappings in the task definition, or set SERVICE_INTERNAL=true';
+    return { reason: notPublished, hint, set, meant: false };
+  }
+  return { reason: notPublished, hint: 'publish it with -p or -P, or set SERVICE_INTERNAL=true', set, meant: false };
+}
+
+function isOnIngress(inspect: ContainerInspect): boolean {
+  return Object.hasOwn(inspect.NetworkSettings?.Networks ?? {}, ingressNetwork);
+}
+
+/** Why a container without any network has no address. */
+export function withoutNetwork(network: ContainerInspect): Omit<Skipped, 'port'> {
+  const set = [byLabel('SERVICE_IP')];
+  if (!isEcsPause(network)) {
+    return {
+      reason: 'network mode "none" has no address',
+      hint: 'attach the container to a network',
+      set,
+      meant: false,
+    };
+  }
+  return {
+    reason:
+      'its task has a network interface of its own (awsvpc), and the ECS agent of this host does not tell its address',
+    hint: 'let this agent reach port 51678 of the host, use network mode bridge or host in the task definition, or set SERVICE_IP',
+    set,
+    meant: false,
+  };
+}
+
+/** ECS gives a task a container that only holds its network. */
+const ecsPause = '~internal~ecs~pause';
+
+export function isEcsPause(network: ContainerInspect): boolean {
+  return labelsOf(network)[ecsLabels.container]?.startsWith(ecsPause) === true;
+}
+
+/**
+ * Whether `network` holds the network of this container alone and publishes its ports in its place: ECS does so for
+ * Service Connect on the bridge, and takes the ports from the container itself.
+ */
+export function isPauseOf(network: ContainerInspect, inspect: ContainerInspect): boolean {
+  const name = labelsOf(inspect)[ecsLabels.container];
+  return name !== undefined && labelsOf(network)[ecsLabels.container] === `${ecsPause}-${name}`;
+}

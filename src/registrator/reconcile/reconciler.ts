@@ -1,0 +1,741 @@
+/**
+ * The loop that makes the backend equal to the engine. Level-triggered: an event says only which container to look at;
+ * what is written follows from what is seen then. One worker for each container, whose steps are serial; events that
+ * come meanwhile are one more look. A full reconciliation — subscribe, list, look at everything running and everything
+ * owned — runs at the start, after each loss of the engine or the backend, and slowly all the time, so that no lost
+ * event and no failed write lasts.
+ */
+import { setMaxListeners } from 'node:events';
+import { isDeepStrictEqual } from 'node:util';
+import {
+  type Clock,
+  type ContainerInspect,
+  type DockerEngine,
+  type EngineEvent,
+  inTurns,
+  type Logger,
+  type Metrics,
+  pacer,
+  type Random,
+  type Timer,
+} from '../../interfaces/index.ts';
+import { Changes } from '../../lib/index.ts';
+import type { RegistrationBackend } from '../backend.ts';
+import { type ContainerFacts, containerName, isRunning, networkOwnerOf, shortId } from '../engine/container-facts.ts';
+import { EngineFeed } from '../engine/event-stream.ts';
+import { EngineReader, type TaskAddressOf } from '../engine/inspector.ts';
+import { type ContainerExplanation, explain, explainMapping, type Explanation, isMeant, isSought } from '../explain.ts';
+import { fedCheckId } from '../mapping/checks.ts';
+import { type Mapping, mappingContainer } from '../mapping/map-container.ts';
+import { Notes } from '../mapping/notes.ts';
+import type { DesiredService } from '../mapping/service-builder.ts';
+import { notPublished } from '../mapping/unpublished.ts';
+import type { HostAddress, RegistratorOptions } from '../options.ts';
+import { comparingDocuments } from '../same-document.ts';
+import { type Settings, settingsOf } from '../settings.ts';
+import { BackendLost, BackendWriter } from './backend-writer.ts';
+import { Claims } from './claims.ts';
+import { backendWords, engineWords, Link, type LinkStatus } from './connection-status.ts';
+import { Lifecycle, type Verdict } from './container-state.ts';
+import { leftoverContainer, ownershipOf } from './ownership.ts';
+import { Backoff, Limiter } from './retry.ts';
+
+/** Containers worked on at once: enough to hide latency, too few to be a storm. */
+const workersMax = 16;
+/** Waits between tries for one container and for the backend, ms. */
+const retryFirstMs = 500;
+const retryMaxMs = 60_000;
+const backendRetryMaxMs = 15_000;
+/** Podman's `kill` names no signal: look what became of the container after this time, ms. */
+const killLookMs = 500;
+/** Time until a service is tried again whose ID another owner holds, ms; its removal causes no event. */
+const conflictRetryMs = 5_000;
+/** Errors remembered for `status`. */
+const problemsMax = 100;
+
+export interface RegistratorParts {
+  readonly engine: DockerEngine;
+  readonly backend: RegistrationBackend;
+  readonly options: RegistratorOptions;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  /** Where a container is reached whose network is not the engine's, as ECS gives tasks. */
+  readonly taskAddress?: TaskAddressOf;
+  /** Hears what the engine tells of its containers, as it comes. */
+  readonly onEngineEvent?: (event: EngineEvent) => void;
+  /** The engine answers, for the first time or again. */
+  readonly onEngineUp?: () => void;
+}
+
+export interface RegistratorStatus {
+  readonly engine: LinkStatus;
+  readonly backend: LinkStatus;
+  /** Id used in ownership marks; "" until the engine was reached. */
+  readonly engineId: string;
+  /** Containers known, running or not. */
+  readonly containers: number;
+  readonly services: readonly { readonly id: string; readonly name: string; readonly container: string }[];
+  /** What is wrong now: container (or "" for all) and sentence. */
+  readonly problems: readonly { readonly container: string; readonly text: string }[];
+  /** Wall time of the last complete reconciliation, ms; undefined before the first. */
+  readonly reconciledMs: number | undefined;
+}
+
+/** What {@link Registrator.stop} does with the services. */
+export type StopMode = 'leave-services' | 'deregister-all';
+
+export interface Registrator {
+  /** Begins; returns at once. Neither link needs to be up. */
+  start(): void;
+  /** Ends the loop. With `deregister-all` the services of this engine are removed first; what fails is logged. */
+  stop(mode: StopMode): Promise<void>;
+  /** Looks at everything soon, as after a change of the advertised address. */
+  reconcile(): void;
+  /**
+   * Why things are as they are, for one container (id or name) or all of them, running or not.
+   * @throws EngineError when the engine cannot be reached or knows no such container.
+   */
+  explain(containerRef?: string): Promise<Explanation>;
+  /** Names of the containers that have services, or lack them unmeant: what people look for. Asks nobody. */
+  containerNames(): readonly string[];
+  status(): RegistratorStatus;
+  /** Rises whenever {@link status} or {@link explain} has something else to tell; begins anew with each process. */
+  readonly index: number;
+  /** Resolves when {@link index} is another than the given one, at once when it already is; rejects at `signal`. */
+  changed(index: number, signal: AbortSignal): Promise<void>;
+}
+
+/** @throws TemplateError for bad templates: validate the options first. */
+export function createRegistrator(parts: RegistratorParts): Registrator {
+  return new Reconciler(parts);
+}
+
+interface ContainerRecord {
+  readonly id: string;
+  readonly lifecycle: Lifecycle;
+  readonly backoff: Backoff;
+  working: Promise<void> | undefined;
+  again: boolean;
+  timer: Timer | undefined;
+  name: string;
+  inspect: ContainerInspect | undefined;
+  /** A `die` event that no look has followed yet, with its wall time, ms. */
+  ended: { readonly exitCode: number; readonly atMs: number } | undefined;
+  /** Facts of the last look at which it ran. */
+  facts: ContainerFacts | undefined;
+  /** The last mapping with all that went into it. */
+  mapped:
+    | {
+        readonly facts: ContainerFacts;
+        readonly settings: Settings;
+        readonly hostAddress: HostAddress;
+        readonly mapping: Mapping;
+      }
+    | undefined;
+  /** `StartedAt` of the run in which it was healthy. */
+  healthyRun: string | undefined;
+  /** Service ids it holds a claim on or waits for. */
+  readonly claims: Set<string>;
+  owner: string | undefined;
+  /** What was logged last, so that it is logged once. */
+  reported: string;
+  problems: readonly string[];
+  /** What the last step made of it, for whoever asks why. */
+  explanation: ContainerExplanation | undefined;
+  /** Wall time of the event that is being worked on, ms. */
+  eventMs: number | undefined;
+}
+
+class Reconciler implements Registrator {
+  readonly #parts: RegistratorParts;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #options: RegistratorOptions;
+  readonly #feed: EngineFeed;
+  readonly #reader: EngineReader;
+  readonly #writer: BackendWriter;
+  readonly #engineLink: Link;
+  readonly #backendLink: Link;
+  readonly #changes = new Changes();
+  readonly #claims = new Claims();
+  readonly #limiter = new Limiter(workersMax);
+  readonly #records = new Map<string, ContainerRecord>();
+  /** Network owner → containers in its network. */
+  readonly #dependents = new Map<string, Set<string>>();
+  /** Containers to look at when both links are up again. */
+  readonly #pending = new Set<string>();
+  readonly #engineIds = new Set<string>();
+  readonly #stopping = new AbortController();
+  readonly #backendBackoff: Backoff;
+  #settings: Settings | undefined;
+  #following: Promise<void> | undefined;
+  #full: Promise<void> | undefined;
+  #fullAgain = false;
+  #slow: Timer | undefined;
+  #probe: Timer | undefined;
+  #reconciledMs: number | undefined;
+
+  constructor(parts: RegistratorParts) {
+    this.#parts = parts;
+    this.#clock = parts.clock;
+    this.#logger = parts.logger;
+    this.#options = parts.options;
+    // One listener for each request under way; the limiter bounds them.
+    setMaxListeners(0, this.#stopping.signal);
+    this.#feed = new EngineFeed(parts.engine, parts.clock, parts.random);
+    this.#backendBackoff = new Backoff(parts.random, retryFirstMs, backendRetryMaxMs);
+    this.#engineLink = new Link(parts.engine.endpoint, engineWords, parts, () => this.#changes.rise());
+    this.#backendLink = new Link(parts.backend.name, backendWords, parts, () => this.#changes.rise());
+    this.#reader = new EngineReader(parts, this.#stopping.signal);
+    this.#writer = new BackendWriter({
+      ...parts,
+      stopping: this.#stopping.signal,
+      lost: (error) => this.#backendLost(error),
+    });
+  }
+
+  start(): void {
+    if (this.#following !== undefined) return;
+    this.#following = this.#feed.follow(
+      {
+        prepare: async (signal) => void (await this.#learnEngine(signal)),
+        opened: () => {
+          this.#engineLink.up();
+          this.#parts.onEngineUp?.();
+          this.#runFull();
+        },
+        lost: (error) => this.#engineLink.down(error),
+        event: (event) => this.#onEvent(event),
+      },
+      this.#stopping.signal,
+    );
+    this.#armSlowTimer();
+  }
+
+  async stop(mode: StopMode): Promise<void> {
+    this.#stopping.abort(new Error('the registrator stops'));
+    this.#slow?.cancel();
+    this.#probe?.cancel();
+    for (const record of this.#records.values()) record.timer?.cancel();
+    await this.#following;
+    await this.#full;
+    await Promise.all([...this.#records.values()].map(async (record) => record.working));
+    if (mode === 'deregister-all') await this.#writer.farewell(this.#engineIds);
+  }
+
+  reconcile(): void {
+    this.#runFull();
+  }
+
+  status(): RegistratorStatus {
+    const problems: { container: string; text: string }[] = [];
+    for (const record of this.#records.values()) {
+      for (const text of record.problems)
+        if (problems.length < problemsMax) problems.push({ container: record.name, text });
+    }
+    return {
+      engine: this.#engineLink.status,
+      backend: this.#backendLink.status,
+      engineId: this.#settings?.engine.id ?? '',
+      containers: this.#records.size,
+      services: [...this.#writer.view.all()].flatMap((held) => {
+        const owner = ownershipOf(held);
+        if (owner === undefined || !this.#engineIds.has(owner.engine)) return [];
+        return [{ id: held.id, name: held.name, container: owner.container }];
+      }),
+      problems,
+      reconciledMs: this.#reconciledMs,
+    };
+  }
+
+  async explain(containerRef?: string): Promise<Explanation> {
+    const settings = this.#settings ?? (await this.#learnEngine());
+    // Without one of the links what we remember may be long past.
+    const records = this.#engineLink.isUp && this.#backendLink.isUp ? this.#records : new Map<string, never>();
+    return explain(
+      this.#reader,
+      settings,
+      {
+        get: (id) => records.get(id)?.explanation,
+        all: () => [...records.values()].flatMap(({ id, explanation }) => (explanation ? [[id, explanation]] : [])),
+        find: (ref) => [...records.values()].find(({ id, name }) => isMeant(ref, id, name))?.explanation,
+      },
+      containerRef,
+    );
+  }
+
+  containerNames(): readonly string[] {
+    return [...this.#records.values()]
+      .filter(({ explanation }) => explanation !== undefined && isSought(explanation))
+      .map(({ name }) => name);
+  }
+
+  get index(): number {
+    return this.#changes.index;
+  }
+
+  changed(index: number, signal: AbortSignal): Promise<void> {
+    return this.#changes.after(index, signal);
+  }
+
+  // Links
+
+  #backendLost(error: Error): void {
+    if (this.#stopping.signal.aborted) return;
+    this.#backendLink.down(error);
+    this.#probe?.cancel();
+    this.#probe = this.#clock.after(this.#backendBackoff.next(), () => this.#runFull());
+  }
+
+  async #learnEngine(signal?: AbortSignal): Promise<Settings> {
+    const engine = await this.#reader.identify(signal);
+    this.#engineIds.add(engine.id);
+    const old = this.#settings;
+    if (old?.engine.id === engine.id && old.engine.name === engine.name && old.engine.podman === engine.podman) {
+      return old;
+    }
+    if (old !== undefined && old.engine.id !== engine.id) {
+      this.#logger.warn('the engine has another id now', { before: old.engine.id, after: engine.id });
+    }
+    this.#settings = settingsOf(this.#options, engine);
+    return this.#settings;
+  }
+
+  // Events
+
+  #onEvent(event: EngineEvent): void {
+    const { ID, Attributes: attributes } = event.Actor;
+    this.#parts.onEngineEvent?.(event);
+    if (event.Type === 'network') {
+      const container = attributes['container'];
+      if (container !== undefined) this.#poke(container, true, event);
+      return;
+    }
+    const action = event.Action.split(':', 1)[0]!;
+    this.#parts.metrics.count(['registrator', 'event'], 1, [{ name: 'action', value: action }]);
+    if (action === 'oom') {
+      this.#logger.warn('a container ran out of memory', { container: attributes['name'] ?? shortId(ID) });
+      return;
+    }
+    if (action === 'kill') {
+      const record = this.#recordOf(ID);
+      record.lifecycle.killed(attributes['signal'], record.inspect, this.#clock.monotonicMs());
+      // Without its number the signal may be anything: look what became of the container.
+      if (attributes['signal'] === undefined) {
+        this.#wakeLater(record, killLookMs);
+        return;
+      }
+      // Nothing to do yet, and a look now would wait for the engine, which is taking the container down.
+      if (this.#options.onStop === 'none') return;
+    }
+    const record = this.#records.get(ID);
+    if (record !== undefined && (action === 'die' || action === 'start')) {
+      const exitCode = Number(attributes['exitCode'] ?? 0);
+      record.ended = action === 'die' ? { exitCode, atMs: Number(event.timeNano) / 1e6 } : undefined;
+    }
+    this.#poke(ID, true, event);
+    for (const dependent of this.#dependents.get(ID) ?? []) this.#poke(dependent, true);
+  }
+
+  // Full reconciliation
+
+  #armSlowTimer(): void {
+    const delayMs = this.#options.resyncMs * (0.9 + this.#parts.random.next() * 0.2);
+    this.#slow = this.#clock.after(delayMs, () => {
+      this.#runFull();
+      this.#armSlowTimer();
+    });
+  }
+
+  #runFull(): void {
+    if (this.#stopping.signal.aborted) return;
+    if (this.#full !== undefined) {
+      this.#fullAgain = true;
+      return;
+    }
+    this.#fullAgain = false;
+    // What is left here is an answer of the engine that makes no sense: no reason for the whole agent to end.
+    const confused = (error: Error): void => {
+      this.#engineLink.down(error);
+      this.#feed.restart(error);
+    };
+    this.#full = this.#reconcileAll()
+      .catch(confused)
+      .then(() => {
+        this.#full = undefined;
+        if (this.#fullAgain) this.#runFull();
+      });
+  }
+
+  async #reconcileAll(): Promise<void> {
+    if (!this.#engineLink.isUp) return;
+    const [listed, refreshed] = await Promise.allSettled([this.#reader.list({ all: false }), this.#writer.refresh()]);
+    if (this.#stopping.signal.aborted) return;
+    if (listed.status === 'rejected') {
+      const error = listed.reason as Error;
+      // The stream may look alive on a connection that is dead: open it anew, and list again then.
+      this.#engineLink.down(error);
+      this.#feed.restart(error);
+      return;
+    }
+    if (refreshed.status === 'rejected') {
+      const error = refreshed.reason as Error;
+      if (!(error instanceof BackendLost)) this.#backendLost(error);
+      return;
+    }
+    this.#probe?.cancel();
+    this.#backendBackoff.reset();
+    this.#backendLink.up();
+    const running = new Set(listed.value.map(({ Id }) => Id));
+    this.#adoptClaims(running);
+    const { deregister } = this.#options;
+    // Services of containers that are gone: with `never` they are somebody else's to remove.
+    const owners = this.#writer.view
+      .owners(this.#engineIds)
+      .filter((id) => deregister.kind !== 'never' || this.#records.has(id));
+    const ids = new Set([...running, ...owners, ...this.#records.keys(), ...this.#pending]);
+    this.#pending.clear();
+    const work = [...ids].map(async (id) => {
+      this.#poke(id, false);
+      await this.#records.get(id)?.working;
+    });
+    await Promise.all(work);
+    if (this.#options.importLeftovers && this.#backendLink.isUp) await this.#removeLeftovers();
+    if (this.#backendLink.isUp && this.#engineLink.isUp) {
+      const isFirst = this.#reconciledMs === undefined;
+      this.#reconciledMs = this.#clock.wallMs();
+      if (isFirst) this.#changes.rise();
+    }
+    this.#parts.metrics.gauge(['registrator', 'containers'], this.#records.size);
+  }
+
+  /** A service we hold belongs to its container before anybody else may ask for the ID. */
+  #adoptClaims(running: ReadonlySet<string>): void {
+    for (const held of this.#writer.view.all()) {
+      const owner = ownershipOf(held);
+      if (owner === undefined || !this.#engineIds.has(owner.engine) || this.#claims.holder(held.id) !== undefined)
+        continue;
+      const weak = !running.has(owner.container);
+      if (weak && this.#options.deregister.kind === 'never') continue;
+      this.#claims.take(held.id, owner.container, weak);
+      this.#recordOf(owner.container).claims.add(held.id);
+    }
+  }
+
+  /** Opt-in: what the reference program left under our host name and no container of ours asks for. */
+  async #removeLeftovers(): Promise<void> {
+    for (const held of this.#writer.view.all()) {
+      if (ownershipOf(held) !== undefined || this.#claims.holder(held.id) !== undefined) continue;
+      const container = leftoverContainer(held.id, this.#options.hostname);
+      if (container === undefined) continue;
+      try {
+        if (!(await this.#writer.deregister(held.id, undefined))) continue;
+        this.#logger.info('removed a leftover of another registrator', { service: held.id, container });
+      } catch (error) {
+        this.#logger.warn('could not remove a leftover', { service: held.id, error: (error as Error).message });
+        return;
+      }
+    }
+  }
+
+  // One container
+
+  #recordOf(id: string): ContainerRecord {
+    let record = this.#records.get(id);
+    if (record === undefined) {
+      record = {
+        id,
+        lifecycle: new Lifecycle(),
+        backoff: new Backoff(this.#parts.random, retryFirstMs, retryMaxMs),
+        working: undefined,
+        again: false,
+        timer: undefined,
+        name: shortId(id),
+        inspect: undefined,
+        ended: undefined,
+        facts: undefined,
+        mapped: undefined,
+        healthyRun: undefined,
+        claims: new Set(),
+        owner: undefined,
+        reported: '',
+        problems: [],
+        explanation: undefined,
+        eventMs: undefined,
+      };
+      this.#records.set(id, record);
+    }
+    return record;
+  }
+
+  /** Look at a container: at once when its worker is idle, once more when it is busy. */
+  #poke(id: string, urgent: boolean, event?: EngineEvent): void {
+    if (this.#stopping.signal.aborted) return;
+    // Without the engine or a list from the backend nobody knows what is there; the next full reconciliation looks.
+    if (!this.#backendLink.isUp || !this.#engineLink.isUp) {
+      this.#pending.add(id);
+      return;
+    }
+    const record = this.#recordOf(id);
+    if (event !== undefined) record.eventMs ??= Number(event.timeNano) / 1e6;
+    record.again = true;
+    record.working ??= this.#limiter.run(urgent, () => this.#work(record));
+  }
+
+  async #work(record: ContainerRecord): Promise<void> {
+    while (record.again && !this.#stopping.signal.aborted) {
+      record.again = false;
+      record.timer?.cancel();
+      record.timer = undefined;
+      try {
+        await this.#step(record);
+        record.backoff.reset();
+      } catch (error) {
+        this.#failed(record, error as Error);
+      }
+    }
+    record.eventMs = undefined;
+    record.working = undefined;
+  }
+
+  #failed(record: ContainerRecord, error: Error): void {
+    if (this.#stopping.signal.aborted) return;
+    // The next full reconciliation, when the link is back, looks at every container that is known.
+    if (error instanceof BackendLost || !this.#engineLink.isUp) return;
+    const delayMs = record.backoff.next();
+    this.#parts.metrics.count(['registrator', 'error']);
+    this.#logger.warn('could not bring a container up to date; trying again', {
+      container: record.name,
+      error: error.message,
+      retryMs: Math.round(delayMs),
+    });
+    record.problems = [error.message];
+    if (record.explanation !== undefined) record.explanation = { ...record.explanation, notes: record.problems };
+    this.#changes.rise();
+    this.#wakeLater(record, delayMs);
+  }
+
+  #wakeLater(record: ContainerRecord, delayMs: number): void {
+    record.timer?.cancel();
+    record.timer = this.#clock.after(delayMs, () => this.#poke(record.id, true));
+  }
+
+  /**
+   * What a look would show after a `die` event, without the look: for about 100 ms after it the engine holds the
+   * container to take its network down and answers nobody, while clients still connect to what is gone. The engine has
+   * the last word all the same: a real look follows. It has the first word, too, where the event does not say enough:
+   * about an earlier run than the one we saw (a replay after a break tells late), and for `on-success`, which keeps
+   * what a restart policy starts again.
+   */
+  #takeEnded(record: ContainerRecord): ContainerInspect | undefined {
+    const { ended, inspect } = record;
+    record.ended = undefined;
+    if (ended === undefined || inspect?.State?.Running !== true) return undefined;
+    if (ended.atMs < Date.parse(inspect.State.StartedAt ?? '')) return undefined;
+    if (this.#options.deregister.kind === 'on-success') return undefined;
+    record.again = true;
+    return {
+      ...inspect,
+      State: {
+        ...inspect.State,
+        Status: 'exited',
+        Running: false,
+        Paused: false,
+        Restarting: false,
+        ExitCode: ended.exitCode,
+        FinishedAt: new Date(this.#clock.wallMs()).toISOString(),
+      },
+    };
+  }
+
+  /** One look at a container and what follows from it. */
+  async #step(record: ContainerRecord): Promise<void> {
+    const settings = this.#settings!;
+    const inspect = this.#takeEnded(record) ?? (await this.#reader.inspect(record.id));
+    const nowMs = this.#clock.monotonicMs();
+    record.inspect = inspect;
+    if (inspect !== undefined) record.name = containerName(inspect);
+    const wallMs = this.#clock.wallMs();
+    record.lifecycle.observed(inspect, settings, nowMs, wallMs);
+    const verdict = record.lifecycle.judge(inspect, settings, nowMs, wallMs);
+    let mapping: Mapping | undefined = { services: [], skipped: [], notes: [] };
+    if (verdict.kind === 'present') {
+      this.#noteHealth(record, inspect!);
+      record.facts = await this.#reader.factsOf(inspect!, record.healthyRun, verdict.note);
+      mapping = await this.#map(record, record.facts, settings);
+    } else if (verdict.kind === 'kept') {
+      const { facts } = record;
+      // Kept as it is, unless there is something to say and we know how the services were made.
+      if (verdict.note === undefined) mapping = undefined;
+      else if (facts !== undefined) mapping = await this.#map(record, { ...facts, note: verdict.note }, settings);
+      else if (this.#areMarked(record)) mapping = undefined;
+    }
+    const weak = verdict.kind === 'kept';
+    let recheckMs = verdict.recheckMs;
+    if (mapping === undefined) {
+      for (const id of this.#writer.view.ownedBy(record.id, this.#engineIds)) this.#claim(record, id, true);
+    } else {
+      const { hasConflict } = await this.#apply(record, mapping, weak);
+      if (hasConflict) recheckMs = Math.min(recheckMs ?? Infinity, conflictRetryMs);
+    }
+    this.#remember(record, verdict.kind, mapping);
+    this.#link(record, inspect === undefined ? undefined : networkOwnerOf(inspect));
+    if (recheckMs !== undefined && record.timer === undefined) this.#wakeLater(record, recheckMs);
+    this.#forgetWhenDone(record, verdict.kind, nowMs);
+  }
+
+  /** Whether services from before our own restart say that something is the matter with their container. */
+  #areMarked(record: ContainerRecord): boolean {
+    const { view } = this.#writer;
+    return view.ownedBy(record.id, this.#engineIds).every((id) => view.get(id)!.checks.has(fedCheckId.state(id)));
+  }
+
+  /** Equal facts give equal services, so the slow look at everything costs a comparison for what has not changed. */
+  async #map(record: ContainerRecord, facts: ContainerFacts, settings: Settings): Promise<Mapping> {
+    const hostAddress = settings.hostAddress();
+    const last = record.mapped;
+    const comparing = comparingDocuments([last?.facts, last?.hostAddress], [facts, hostAddress]);
+    if (last?.settings === settings && (await inTurns(this.#clock, comparing))) {
+      // The newer of two equal documents is the one that others hold, too.
+      record.mapped = { ...last, facts };
+      return last.mapping;
+    }
+    const mapping = await inTurns(this.#clock, mappingContainer(facts, settings));
+    record.mapped = { facts, settings, hostAddress, mapping };
+    return mapping;
+  }
+
+  /** Keeps what was done, for those who ask why. */
+  #remember(record: ContainerRecord, kind: Verdict['kind'], mapping: Mapping | undefined): void {
+    const { explanation: before, problems } = record;
+    // A container that was removed is known by what it was when we saw it last.
+    const inspect = record.inspect ?? (kind === 'kept' ? record.facts?.inspect : undefined);
+    const after = inspect && explainMapping(inspect, kind === 'absent' ? undefined : mapping, problems);
+    if (after === undefined) record.explanation = undefined;
+    else if (kind === 'kept') {
+      const services = mapping === undefined ? (before?.services ?? []) : after.services;
+      const state = record.inspect === undefined ? 'removed' : after.state;
+      record.explanation = { ...after, state, startedAt: '', services, skipped: mapping?.skipped ?? [] };
+    } else record.explanation = after;
+    if (record.inspect === undefined || !isDeepStrictEqual(record.explanation, before)) this.#changes.rise();
+  }
+
+  #claim(record: ContainerRecord, id: string, weak: boolean): string | undefined {
+    record.claims.add(id);
+    return this.#claims.take(id, record.id, weak);
+  }
+
+  #noteHealth(record: ContainerRecord, inspect: ContainerInspect): void {
+    const status = inspect.State?.Health?.Status;
+    const run = inspect.State?.StartedAt ?? '';
+    // After our own restart: what is registered was healthy once, or it would not be.
+    const inherited = status !== 'starting' && this.#writer.view.ownedBy(record.id, this.#engineIds).length > 0;
+    if (status === 'healthy' || (record.facts === undefined && inherited)) record.healthyRun = run;
+  }
+
+  async #apply(record: ContainerRecord, mapping: Mapping, weak: boolean): Promise<{ hasConflict: boolean }> {
+    const found: string[] = [];
+    const wanted = new Map<string, DesiredService>();
+    const awaited = new Set<string>();
+    for (const service of mapping.services) {
+      const holder = this.#claim(record, service.id, weak);
+      if (holder === undefined) {
+        wanted.set(service.id, service);
+        continue;
+      }
+      awaited.add(service.id);
+      const other = this.#records.get(holder)?.name ?? shortId(holder);
+      found.push(`service ID ${service.id} is held by container ${other}; give one of them another SERVICE_ID`);
+    }
+    const writing = {
+      container: record.id,
+      containerName: record.name,
+      eventMs: record.eventMs,
+      engines: this.#engineIds,
+      importsLeftovers: this.#options.importLeftovers,
+    };
+    // The agent in this process may respond within the same turn.
+    const paced = pacer(this.#clock);
+    let failure: Error | undefined;
+    let hasConflict = false;
+    for (const service of wanted.values()) {
+      await paced();
+      try {
+        const conflict = await this.#writer.write(writing, service, found);
+        if (conflict === undefined) continue;
+        hasConflict = true;
+        found.push(conflict);
+        wanted.delete(service.id);
+      } catch (error) {
+        if (error instanceof BackendLost) throw error;
+        failure ??= error as Error;
+      }
+    }
+    // A changed ID: the new service stands before the old one goes.
+    for (const id of this.#writer.view.ownedBy(record.id, this.#engineIds)) {
+      if (wanted.has(id) || awaited.has(id)) continue;
+      if (this.#claim(record, id, false) !== undefined) continue;
+      await paced();
+      if (!(await this.#writer.deregister(id, record.id))) continue;
+      this.#logger.info('deregistered', { service: id, container: record.name });
+    }
+    for (const id of record.claims) {
+      if (wanted.has(id) || awaited.has(id)) continue;
+      record.claims.delete(id);
+      for (const waiting of this.#claims.release(id, record.id)) this.#poke(waiting, true);
+    }
+    this.#writer.keepFed(record.id, mapping.services);
+    const notes = new Notes();
+    notes.addAll(found);
+    const problems = [...mapping.notes, ...notes.list()];
+    record.problems = problems;
+    this.#report(record, mapping, problems);
+    if (failure !== undefined) throw failure;
+    return { hasConflict };
+  }
+
+  /** Says once what was left out and what was mended. */
+  #report(record: ContainerRecord, mapping: Mapping, problems: readonly string[]): void {
+    const text = JSON.stringify([mapping.skipped, problems]);
+    if (text === record.reported) return;
+    record.reported = text;
+    const image = record.inspect?.Config?.Image;
+    for (const problem of problems) this.#logger.warn(problem, { container: record.name, image });
+    for (const { port, reason, hint, set, meant } of mapping.skipped) {
+      const fields = { container: record.name, ...(port === '' ? {} : { port }), hint };
+      // Everyday matters, and what is meant and cannot be changed, are no news.
+      const isNews = !reason.startsWith(notPublished) && !(meant && set.length === 0);
+      this.#logger[isNews ? 'info' : 'debug'](`not registered: ${reason}`, fields);
+    }
+  }
+
+  #link(record: ContainerRecord, owner: string | undefined): void {
+    if (record.owner === owner) return;
+    if (record.owner !== undefined) {
+      const dependents = this.#dependents.get(record.owner);
+      dependents?.delete(record.id);
+      if (dependents?.size === 0) this.#dependents.delete(record.owner);
+    }
+    record.owner = owner;
+    if (owner !== undefined) this.#dependents.set(owner, (this.#dependents.get(owner) ?? new Set()).add(record.id));
+  }
+
+  /** Memory follows the containers that are there, not those that ever were. */
+  #forgetWhenDone(record: ContainerRecord, kind: 'present' | 'kept' | 'absent', nowMs: number): void {
+    const gone = record.inspect === undefined;
+    const never = this.#options.deregister.kind === 'never';
+    if (kind === 'present' || record.timer !== undefined || record.again) return;
+    if (kind === 'kept' && !(gone && never)) return;
+    if (record.inspect !== undefined && (isRunning(record.inspect) || record.inspect.State?.Restarting === true))
+      return;
+    if (!gone && !record.lifecycle.forgettable(this.#settings!, nowMs)) return;
+    this.#link(record, undefined);
+    for (const id of record.claims) {
+      for (const waiting of this.#claims.release(id, record.id)) this.#poke(waiting, true);
+    }
+    this.#writer.keepFed(record.id, []);
+    this.#records.delete(record.id);
+  }
+}

@@ -1,0 +1,2 @@
+export { isServersFault } from './retry.ts';
+export { createRouter, type Router, type RouterOptions } from './router.ts';

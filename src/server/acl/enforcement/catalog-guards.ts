@@ -1,0 +1,145 @@
+/** Translates catalog requests and transaction operations into the changes that `registration.ts` authorizes. */
+import {
+  CallError,
+  type DeregisterRequest,
+  type HealthCheck,
+  type Node,
+  type NodeService,
+  type RegisterRequest,
+  type TxnOp,
+  type Unindexed,
+} from '../../../model/index.ts';
+import type { StateStore } from '../../../state/index.ts';
+import type { Authorizer } from '../policy/authorizer.ts';
+import {
+  authorizeRegistration,
+  missingPermission,
+  type RegistrationChange,
+  type RegistrationView,
+} from './registration.ts';
+
+interface CatalogCaller {
+  readonly authorizer: Authorizer;
+  readonly store: StateStore;
+}
+
+function catalogView(store: StateStore): RegistrationView {
+  const listOf = (value: string | undefined): readonly string[] => (value === undefined ? [] : [value]);
+  return {
+    nodeName: (node) => store.node(node)?.Node,
+    nodeNameById: (id) => store.nodeById(id)?.Node,
+    serviceNames: (node, id) => listOf(store.nodeService(node, id)?.Service),
+    checkServiceIds: (node, id) => listOf(store.nodeCheck(node, id)?.ServiceID),
+  };
+}
+
+function allows({ authorizer, store }: CatalogCaller, changes: Iterable<RegistrationChange>): boolean {
+  return missingPermission(authorizer, catalogView(store), changes) === undefined;
+}
+
+/** @throws CallError for a check of another node or of an unknown service. */
+export function mayRegister(caller: CatalogCaller, request: RegisterRequest): boolean {
+  return allows(caller, registerChanges(caller.store, request));
+}
+
+function* registerChanges(store: StateStore, request: RegisterRequest): Generator<RegistrationChange, void> {
+  const { Node: node, Service } = request;
+  const stored = store.node(node);
+  // A request that repeats the stored node needs no permission for the node.
+  if (stored === undefined || changesNode(stored, request)) yield { kind: 'set-node', node, nodeId: request.ID ?? '' };
+  if (Service) yield setService(node, Service);
+  for (const check of [...(request.Check ? [request.Check] : []), ...(request.Checks ?? [])]) {
+    // The handler rejects a request whose list contains null.
+    if (!check) continue;
+    const { Node: checkNode, CheckID, ServiceID } = check;
+    if (checkNode && checkNode !== node) {
+      throw new CallError(`Node '${checkNode}' for check '${CheckID}' doesn't match register request node '${node}'`);
+    }
+    if (ServiceID && !(Service && idOf(Service) === ServiceID) && store.nodeService(node, ServiceID) === undefined) {
+      throw new CallError(`Unknown service '${ServiceID}' for check '${CheckID}'`);
+    }
+    yield setCheck(node, check);
+  }
+}
+
+const idOf = (service: Unindexed<NodeService>): string => service.ID || service.Service;
+
+function setService(node: string, service: Unindexed<NodeService>): RegistrationChange {
+  return { kind: 'set-service', node, service: { ...service, ID: idOf(service) } };
+}
+
+function setCheck(node: string, check: Unindexed<HealthCheck>): Extract<RegistrationChange, { kind: 'set-check' }> {
+  const checkId = check.CheckID || check.Name || '';
+  return { kind: 'set-check', node, checkId, serviceId: check.ServiceID ?? '', serviceName: check.ServiceName ?? '' };
+}
+
+function changesNode(node: Node, request: RegisterRequest): boolean {
+  if (request.SkipNodeUpdate === true) return false;
+  const same = (
+    a: Readonly<Record<string, string>> | null,
+    b: Readonly<Record<string, string>> | null | undefined,
+  ): boolean => {
+    const left = Object.entries(a ?? {});
+    const right = b ?? {};
+    return left.length === Object.keys(right).length && left.every(([name, value]) => right[name] === value);
+  };
+  return (
+    node.ID !== (request.ID ?? '') ||
+    node.Node !== request.Node ||
+    node.Address !== request.Address ||
+    node.Datacenter !== request.Datacenter ||
+    !same(node.TaggedAddresses, request.TaggedAddresses) ||
+    !same(node.Meta, request.NodeMeta)
+  );
+}
+
+/**
+ * A token that may delete the node may also delete each service and check on it. Agents rely on this when the token of
+ * a registration no longer exists.
+ * @throws CallError for an unknown service or check.
+ */
+export function mayDeregister(caller: CatalogCaller, { Node: node, ServiceID, CheckID }: DeregisterRequest): boolean {
+  if (allows(caller, [{ kind: 'delete-node', node }])) return true;
+  if (ServiceID) {
+    if (caller.store.nodeService(node, ServiceID) === undefined) throw new CallError(`Unknown service '${ServiceID}'`);
+    return allows(caller, [{ kind: 'delete-service', node, serviceId: ServiceID }]);
+  }
+  if (!CheckID) return false;
+  if (caller.store.nodeCheck(node, CheckID) === undefined) throw new CallError(`Unknown check '${CheckID}'`);
+  return allows(caller, [{ kind: 'delete-check', node, checkId: CheckID }]);
+}
+
+/** The indexes of the node, service and check operations that the token may not perform. */
+export function deniedCatalogOps({ authorizer, store }: CatalogCaller, ops: readonly TxnOp[]): ReadonlySet<number> {
+  const writes = ops.flatMap((op, index) => {
+    const change = txnChange(store, op);
+    return change === undefined ? [] : [{ index, change }];
+  });
+  const changes = writes.map(({ change }) => change);
+  const missing = [...authorizeRegistration(authorizer, catalogView(store), changes)];
+  return new Set(writes.filter((_, at) => missing[at] !== undefined).map(({ index }) => index));
+}
+
+/**
+ * A deletion of an object that does not exist needs the permission to create it: the object can appear before the
+ * transaction commits, so a token without any permission must not be able to propose the deletion.
+ */
+function txnChange(store: StateStore, op: TxnOp): RegistrationChange | undefined {
+  const verb = op.KV ? undefined : (op.Node ?? op.Service ?? op.Check)?.Verb;
+  if (verb === undefined || verb === 'get') return undefined;
+  const deletes = verb === 'delete' || verb === 'delete-cas';
+  if (op.Node) {
+    const { Node: node, ID } = op.Node.Node;
+    return deletes ? { kind: 'delete-node', node } : { kind: 'set-node', node, nodeId: ID ?? '' };
+  }
+  if (op.Service) {
+    const { Node: node, Service } = op.Service;
+    const serviceId = idOf(Service);
+    const exists = store.nodeService(node, serviceId) !== undefined;
+    return deletes && exists ? { kind: 'delete-service', node, serviceId } : setService(node, Service);
+  }
+  if (!op.Check) return undefined;
+  const change = setCheck(op.Check.Check.Node, op.Check.Check);
+  const { node, checkId } = change;
+  return deletes && store.nodeCheck(node, checkId) !== undefined ? { kind: 'delete-check', node, checkId } : change;
+}

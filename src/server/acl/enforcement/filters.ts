@@ -1,0 +1,100 @@
+import { selecting } from '../../../interfaces/index.ts';
+/** Which records a caller may see: one predicate per kind of record. */
+import type { ByteString } from '../../../lib/index.ts';
+import {
+  type CheckServiceNode,
+  type ConfigEntry,
+  type DirEntry,
+  type GatewayService,
+  type HealthCheck,
+  hiddenQueryToken,
+  type Intention,
+  type NodeInfo,
+  type NodeService,
+  type PreparedQuery,
+  type ServiceNode,
+  type TxnResult,
+} from '../../../model/index.ts';
+import type { Authorizer } from '../policy/authorizer.ts';
+
+export type Sees<T> = (authorizer: Authorizer) => (record: T) => boolean;
+
+export const seesNode: Sees<{ readonly Node: string }> = (authorizer) => (record) =>
+  authorizer.may('node:read', record.Node);
+
+export const seesService: Sees<NodeService> = (authorizer) => (service) =>
+  authorizer.may('service:read', service.Service);
+
+export const seesServiceNode: Sees<ServiceNode> = (authorizer) => (row) =>
+  authorizer.may('node:read', row.Node) && authorizer.may('service:read', row.ServiceName);
+
+export const seesInstance: Sees<CheckServiceNode> = (authorizer) => (row) =>
+  authorizer.may('node:read', row.Node.Node) && authorizer.may('service:read', row.Service.Service);
+
+/** Checks of the node are seen with the node. */
+export const seesCheck: Sees<HealthCheck> = (authorizer) => (check) =>
+  authorizer.may('node:read', check.Node) &&
+  (check.ServiceName === '' || authorizer.may('service:read', check.ServiceName));
+
+export const seesEntry: Sees<DirEntry> = (authorizer) => (entry) => authorizer.may('key:read', entry.Key);
+
+export const seesKey: Sees<ByteString> = (authorizer) => (key) => authorizer.may('key:read', key);
+
+/** A service behind a gateway. */
+export const seesLink: Sees<GatewayService> =
+  (authorizer) =>
+  ({ Service }) =>
+    authorizer.may('service:read', Service.Name);
+
+export const seesSession: Sees<{ readonly Node: string }> = (authorizer) => (session) =>
+  authorizer.may('session:read', session.Node);
+
+/** Both ends may see what is said about them. */
+export const seesIntention: Sees<Intention> = (authorizer) => (intention) =>
+  authorizer.may('intention:read', intention.SourceName) || authorizer.may('intention:read', intention.DestinationName);
+
+/** What is meant for all proxies is no secret. */
+export const seesConfigEntry: Sees<ConfigEntry> = (authorizer) => (entry) =>
+  entry.Kind === 'proxy-defaults' || authorizer.may('service:read', entry.Name);
+
+/** What a query is guarded by; null = knowing its ID is enough. */
+export function queryName({ Name, Template }: PreparedQuery): string | null {
+  return Name === '' && Template.Type === '' ? null : Name;
+}
+
+/** Queries without a name are for managers: others do not need a list to know their IDs. */
+export const seesQuery: Sees<PreparedQuery> = (authorizer) => (query) => {
+  if (authorizer.maySingle('acl:write')) return true;
+  const name = queryName(query);
+  return name !== null && authorizer.may('query:read', name);
+};
+
+/** A query's token is a secret for all but managers. */
+export function withoutToken(authorizer: Authorizer, query: PreparedQuery): PreparedQuery {
+  if (query.Token === '' || authorizer.maySingle('acl:write')) return query;
+  return { ...query, Token: hiddenQueryToken };
+}
+
+export const seesTxnResult: Sees<TxnResult> = (authorizer) => (result) => {
+  if ('KV' in result) return seesEntry(authorizer)(result.KV);
+  if ('Node' in result) return seesNode(authorizer)(result.Node);
+  if ('Service' in result) return seesService(authorizer)(result.Service);
+  return seesCheck(authorizer)(result.Check);
+};
+
+/** Nodes that may be seen, with what may be seen on them. */
+export function* narrowingDump(
+  authorizer: Authorizer,
+  dump: readonly NodeInfo[],
+): Generator<void, readonly NodeInfo[]> {
+  const visible: NodeInfo[] = [];
+  for (const info of yield* authorizer.keeping(dump, seesNode(authorizer))) {
+    // Not kept: a table with the lists of 100,000 nodes holds the event loop for 40 ms when it grows.
+    const Services = yield* selecting(info.Services, seesService(authorizer));
+    const Checks = yield* selecting(info.Checks, seesCheck(authorizer));
+    const isWhole = Services.length === info.Services.length && Checks.length === info.Checks.length;
+    visible.push(isWhole ? info : { ...info, Services, Checks });
+    yield;
+  }
+  return visible;
+}

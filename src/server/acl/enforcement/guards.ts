@@ -1,0 +1,490 @@
+import { inTurns, selecting } from '../../../interfaces/index.ts';
+/**
+ * What each named call takes, and what of its reply the caller may see: one entry a call.
+ */
+import { type ByteString } from '../../../lib/index.ts';
+import {
+  type ByName,
+  type CallName,
+  CallError,
+  type CallReply,
+  type CallRequest,
+  type CheckServiceNode,
+  type ConfigEntryBody,
+  type HealthCheck,
+  isConfigEntryKind,
+  type NodeInfo,
+  type PreparedQuery,
+  type TxnOp,
+} from '../../../model/index.ts';
+import { isUuid, namingKeys, type StateStore } from '../../../state/index.ts';
+import { readRequest } from '../../ca/connect-ca.ts';
+import type { Authorizer } from '../policy/authorizer.ts';
+import { type AclResolver, permissionDenied } from '../resolver.ts';
+import { deniedCatalogOps, mayDeregister, mayRegister } from './catalog-guards.ts';
+import {
+  narrowingDump,
+  queryName,
+  type Sees,
+  seesCheck,
+  seesConfigEntry,
+  seesEntry,
+  seesInstance,
+  seesIntention,
+  seesKey,
+  seesLink,
+  seesNode,
+  seesQuery,
+  seesService,
+  seesServiceNode,
+  seesSession,
+  seesTxnResult,
+  withoutToken,
+} from './filters.ts';
+
+/** What a guard decides with. */
+export interface Caller {
+  /** The caller's rights. */
+  readonly authorizer: Authorizer;
+  readonly store: StateStore;
+  readonly resolver: AclResolver;
+}
+
+export interface Guard<M extends CallName> {
+  /** Calls that are open to all, so that their token need not be good either. */
+  readonly isOpen?: (request: CallRequest<M>) => boolean;
+  /** Whether the call may be made; refused with `Permission denied`. @throws CallError with another text. */
+  readonly allows?: (caller: Caller, request: CallRequest<M>) => boolean | Promise<boolean>;
+  /** A reply in place of the call's. */
+  readonly instead?: (caller: Caller, request: CallRequest<M>) => CallReply<M> | undefined;
+  /** The request as it is to be answered before the reply is narrowed. */
+  readonly rewrite?: (request: CallRequest<M>) => CallRequest<M>;
+  /** The reply without what the caller may not see. */
+  readonly narrow?: (
+    caller: Caller,
+    reply: CallReply<M>,
+    request: CallRequest<M>,
+  ) => CallReply<M> | Promise<CallReply<M>>;
+}
+
+/** Every call has an entry: one that is forgotten does not compile. */
+export type Guards = { readonly [M in CallName]: Guard<M> };
+
+/** Everybody may, or the handler looks at the token itself. */
+const open = {};
+
+const aclRead = { allows: ({ authorizer }: Caller): boolean => authorizer.maySingle('acl:read') };
+const aclWrite = { allows: ({ authorizer }: Caller): boolean => authorizer.maySingle('acl:write') };
+
+const operatorRead = { allows: ({ authorizer }: Caller): boolean => authorizer.maySingle('operator:read') };
+const operatorWrite = { allows: ({ authorizer }: Caller): boolean => authorizer.maySingle('operator:write') };
+
+/** Those of a list that the caller may see, in turns with others when it is long. */
+const seenBy = <T>({ authorizer, resolver }: Caller, rows: readonly T[], sees: Sees<T>) =>
+  inTurns(resolver.clock, authorizer.keeping(rows, sees(authorizer)));
+
+const narrowChecks = async <R extends { readonly HealthChecks: readonly HealthCheck[] }>(
+  caller: Caller,
+  reply: R,
+): Promise<R> => ({ ...reply, HealthChecks: await seenBy(caller, reply.HealthChecks, seesCheck) });
+
+const narrowDump = async <R extends { readonly Dump: readonly NodeInfo[] }>(
+  { authorizer, resolver }: Caller,
+  reply: R,
+): Promise<R> => ({ ...reply, Dump: await inTurns(resolver.clock, narrowingDump(authorizer, reply.Dump)) });
+
+const narrowSessions = async <R extends { readonly Sessions: readonly { readonly Node: string }[] | null }>(
+  caller: Caller,
+  reply: R,
+): Promise<R> => ({
+  ...reply,
+  Sessions: reply.Sessions === null ? null : await seenBy(caller, reply.Sessions, seesSession),
+});
+
+export const guards: Guards = {
+  'Status.Ping': open,
+  'Status.Leader': open,
+  'Status.Peers': open,
+  'Catalog.ListDatacenters': open,
+  'Catalog.Register': { allows: mayRegister },
+  'Catalog.Deregister': { allows: mayDeregister },
+  'Catalog.ListNodes': {
+    narrow: async (caller, reply) => ({ ...reply, Nodes: await seenBy(caller, reply.Nodes, seesNode) }),
+  },
+  'Catalog.ListServices': {
+    narrow: async ({ authorizer, resolver }, reply) => {
+      const sees = ([name]: readonly [string, unknown]): boolean => authorizer.may('service:read', name);
+      return { ...reply, Services: await inTurns(resolver.clock, narrowingNames(reply.Services, sees)) };
+    },
+  },
+  'Catalog.ServiceNodes': {
+    instead: ({ authorizer }, request) => {
+      if (request.Connect !== true || authorizer.may('service:read', request.ServiceName)) return undefined;
+      return { Index: 0, LastContact: 0, KnownLeader: true, ServiceNodes: [] };
+    },
+    narrow: async (caller, reply) => ({
+      ...reply,
+      ServiceNodes: await seenBy(caller, reply.ServiceNodes, seesServiceNode),
+    }),
+  },
+  'Catalog.NodeServices': {
+    narrow: async ({ authorizer, resolver }, reply) => {
+      const { NodeServices } = reply;
+      if (NodeServices === null) return reply;
+      if (!authorizer.may('node:read', NodeServices.Node.Node)) return { ...reply, NodeServices: null };
+      const sees = seesService(authorizer);
+      const Services = await inTurns(
+        resolver.clock,
+        narrowingNames(NodeServices.Services, ([, service]) => sees(service)),
+      );
+      return { ...reply, NodeServices: { ...NodeServices, Services } };
+    },
+  },
+  'Catalog.NodeServiceList': {
+    narrow: async (caller, reply) => {
+      const { authorizer } = caller;
+      const { Node, Services } = reply.NodeServices;
+      if (Node === null || Services === null) return reply;
+      if (!authorizer.may('node:read', Node.Node)) return { ...reply, NodeServices: { Node: null, Services: null } };
+      return { ...reply, NodeServices: { Node, Services: await seenBy(caller, Services, seesService) } };
+    },
+  },
+  'Health.ChecksInState': { narrow: narrowChecks },
+  'Health.NodeChecks': { narrow: narrowChecks },
+  'Health.ServiceChecks': { narrow: narrowChecks },
+  'Health.ServiceNodes': {
+    instead: ({ authorizer }, { Connect, Ingress, ServiceName }) => {
+      if ((Connect !== true && Ingress !== true) || authorizer.may('service:read', ServiceName)) return undefined;
+      return { Index: 0, LastContact: 0, KnownLeader: true, Nodes: [] };
+    },
+    narrow: async (caller, reply) => ({ ...reply, Nodes: await seenBy(caller, reply.Nodes, seesInstance) }),
+  },
+  'KVS.Apply': { allows: ({ authorizer }, { Op, DirEnt }) => mayWriteKey(authorizer, Op, DirEnt.Key) },
+  'KVS.Get': { allows: ({ authorizer }, { Key }) => authorizer.may('key:read', Key) },
+  'KVS.List': {
+    allows: (caller, { Key }) => mayListKeys(caller, Key),
+    narrow: async (caller, reply) => {
+      const kept = await seenBy(caller, reply.Entries ?? [], seesEntry);
+      return { ...reply, Entries: kept.length === 0 ? null : kept };
+    },
+  },
+  'KVS.ListKeys': {
+    allows: (caller, { Prefix }) => mayListKeys(caller, Prefix),
+    // What may be seen is decided key by key, so the keys are cut afterwards.
+    rewrite: (request) => ({ ...request, Seperator: '' }),
+    narrow: async (caller, reply, { Prefix, Seperator }) => {
+      const kept = await seenBy(caller, reply.Keys ?? [], seesKey);
+      if (!Seperator) return { ...reply, Keys: kept };
+      return { ...reply, Keys: await inTurns(caller.resolver.clock, namingKeys(kept, Prefix, Seperator)) };
+    },
+  },
+  'Session.Apply': {
+    allows: (caller, { Op, Session }) => {
+      const { authorizer, store } = caller;
+      if (Op === 'create') return mayWriteOnNode(caller, 'session:write', Session.Node ?? '');
+      const found = Session.ID ? store.session(Session.ID).result : null;
+      // There is nothing to keep from anybody.
+      return found === null || authorizer.mayIgnoringCase('session:write', found[0].Node);
+    },
+  },
+  'Session.Get': { narrow: narrowSessions },
+  'Session.List': { narrow: narrowSessions },
+  'Session.NodeSessions': { narrow: narrowSessions },
+  'Session.Renew': {
+    allows: ({ authorizer, store }, request) => {
+      const id = request.SessionID || request.Session || '';
+      const found = id === '' ? null : store.session(id).result;
+      return found === null || authorizer.mayIgnoringCase('session:write', found[0].Node);
+    },
+  },
+  'Txn.Apply': {
+    instead: (caller, { Ops }) => {
+      const Errors = txnErrors(caller, Ops ?? []);
+      return Errors.length === 0 ? undefined : { Results: null, Errors };
+    },
+    narrow: narrowTxn,
+  },
+  'Txn.Read': {
+    instead: (caller, { Ops }) => {
+      const Errors = txnErrors(caller, Ops ?? []);
+      return Errors.length === 0 ? undefined : { Results: null, Errors, Index: 0, LastContact: 0, KnownLeader: true };
+    },
+    narrow: narrowTxn,
+  },
+  'Coordinate.Update': { allows: (caller, { Node }) => mayWriteOnNode(caller, 'node:write', Node) },
+  'Coordinate.ListDatacenters': open,
+  'Coordinate.ListNodes': {
+    narrow: async (caller, reply) => ({ ...reply, Coordinates: await seenBy(caller, reply.Coordinates, seesNode) }),
+  },
+  'Coordinate.Node': { allows: ({ authorizer }, { Node }) => authorizer.may('node:read', Node) },
+  'PreparedQuery.Apply': {
+    allows: ({ authorizer, store }, { Op, Query }) => {
+      const mayWrite = (query: PreparedQuery): boolean => {
+        const name = queryName(query);
+        return name === null || authorizer.may('query:write', name);
+      };
+      const before = Op === 'create' || !isUuid(Query.ID) ? undefined : store.queries.get(Query.ID).result;
+      return (Op === 'delete' || mayWrite(Query)) && (before === undefined || mayWrite(before));
+    },
+  },
+  'PreparedQuery.Get': {
+    narrow: ({ authorizer }, reply) => {
+      const Queries = reply.Queries.filter((query) => queryName(query) === null || seesQuery(authorizer)(query));
+      if (Queries.length === 0) throw permissionDenied();
+      return { ...reply, Queries: Queries.map((query) => withoutToken(authorizer, query)) };
+    },
+  },
+  'PreparedQuery.List': {
+    narrow: async (caller, reply) => {
+      const { authorizer } = caller;
+      const kept = await seenBy(caller, reply.Queries, seesQuery);
+      const shown = kept.map((query) => withoutToken(authorizer, query));
+      return { ...reply, Queries: shown.every((query, i) => query === kept[i]) ? kept : shown };
+    },
+  },
+  'PreparedQuery.Explain': {
+    narrow: ({ authorizer }, reply) => {
+      if (!seesQuery(authorizer)(reply.Query)) throw permissionDenied();
+      return { ...reply, Query: withoutToken(authorizer, reply.Query) };
+    },
+  },
+  'PreparedQuery.Execute': {
+    narrow: async ({ authorizer, resolver, store }, reply, { QueryIDOrName, Agent }) => {
+      // A query with a token of its own sees with that token's eyes.
+      const token = store.queries.resolve(QueryIDOrName, Agent.Segment ?? '')?.Token ?? '';
+      await resolver.learn(token);
+      const eyes = token === '' ? authorizer : (resolver.resolve(token) ?? authorizer);
+      return { ...reply, Nodes: await inTurns(resolver.clock, selecting(reply.Nodes, seesInstance(eyes))) };
+    },
+  },
+  'PreparedQuery.ExecuteRemote': {
+    narrow: async ({ authorizer, resolver }, reply, { Query }) => {
+      await resolver.learn(Query.Token);
+      const eyes = Query.Token === '' ? authorizer : (resolver.resolve(Query.Token) ?? authorizer);
+      return { ...reply, Nodes: await inTurns(resolver.clock, selecting(reply.Nodes, seesInstance(eyes))) };
+    },
+  },
+  'Intention.Apply': {
+    allows: ({ authorizer, store }, { Op, Intention }) => {
+      const before =
+        Op === 'create' || !isUuid(Intention.ID ?? '') ? undefined : store.intentions.get(Intention.ID!).result;
+      return (
+        (Op === 'delete' || authorizer.may('intention:write', Intention.DestinationName ?? '')) &&
+        (before === undefined || authorizer.may('intention:write', before.DestinationName))
+      );
+    },
+  },
+  'Intention.Get': {
+    narrow: ({ authorizer }, reply) => {
+      const Intentions = reply.Intentions.filter(seesIntention(authorizer));
+      if (reply.Intentions.length > 0 && Intentions.length === 0) throw permissionDenied();
+      return { ...reply, Intentions };
+    },
+  },
+  'Intention.List': {
+    narrow: async (caller, reply) => ({ ...reply, Intentions: await seenBy(caller, reply.Intentions, seesIntention) }),
+  },
+  'Intention.Match': {
+    allows: ({ authorizer }, { Match }) =>
+      (Match?.Entries ?? []).every(({ Name }) => authorizer.may('intention:read', Name)),
+  },
+  'Intention.Check': {
+    allows: ({ authorizer }, { Check }) => !Check || authorizer.may('service:read', Check.DestinationName),
+  },
+  'ConfigEntry.Apply': { allows: ({ authorizer }, { Entry }) => mayWriteConfigEntry(authorizer, Entry) },
+  'ConfigEntry.Delete': { allows: ({ authorizer }, { Entry }) => mayWriteConfigEntry(authorizer, Entry) },
+  'ConfigEntry.Get': {
+    allows: ({ authorizer }, { Kind, Name = '' }) =>
+      Kind === 'proxy-defaults' || !isConfigEntryKind(Kind) || authorizer.may('service:read', Name),
+  },
+  'ConfigEntry.List': {
+    narrow: async (caller, reply) => ({ ...reply, Entries: await seenBy(caller, reply.Entries, seesConfigEntry) }),
+  },
+  'ConfigEntry.ListAll': {
+    narrow: async (caller, reply) => ({ ...reply, Entries: await seenBy(caller, reply.Entries, seesConfigEntry) }),
+  },
+  'ConfigEntry.ResolveServiceConfig': { allows: ({ authorizer }, { Name }) => authorizer.may('service:read', Name) },
+  'FederationState.Apply': operatorWrite,
+  'FederationState.Get': operatorRead,
+  'FederationState.List': operatorRead,
+  'FederationState.ListMeshGateways': {
+    narrow: async (caller, reply) => {
+      const seen = new Map<string, readonly CheckServiceNode[]>();
+      for (const [datacenter, all] of Object.entries(reply.DatacenterNodes)) {
+        const nodes = await seenBy(caller, all, seesInstance);
+        if (nodes.length > 0) seen.set(datacenter, nodes);
+      }
+      return { ...reply, DatacenterNodes: Object.fromEntries(seen) };
+    },
+  },
+  'Internal.KeyringOperation': {
+    allows: ({ authorizer }, { Operation }) => {
+      if (Operation !== 'list' && !authorizer.maySingle('keyring:write')) {
+        throw new CallError('Modifying keyring denied due to ACLs');
+      }
+      if (!authorizer.maySingle('keyring:read')) throw new CallError('Reading keyring denied by ACLs');
+      return true;
+    },
+  },
+  'Catalog.GatewayServices': {
+    allows: ({ authorizer }, { ServiceName }) => authorizer.may('service:read', ServiceName),
+    narrow: async (caller, reply) => ({ ...reply, Services: await seenBy(caller, reply.Services, seesLink) }),
+  },
+  'Internal.ServiceDump': {
+    narrow: async (caller, reply) => ({ ...reply, Nodes: await seenBy(caller, reply.Nodes, seesInstance) }),
+  },
+  // A line says something of every instance and node: who may not see all of them asks for the records.
+  'Internal.Summary': {
+    allows: ({ authorizer }) => authorizer.mayAll('service:read') && authorizer.mayAll('node:read'),
+  },
+  'Internal.Copies': open,
+  'Internal.GatewayServiceDump': {
+    allows: ({ authorizer }, { ServiceName }) => authorizer.may('service:read', ServiceName),
+    narrow: ({ authorizer }, reply) => ({
+      ...reply,
+      Dump: reply.Dump.filter(
+        ({ Node, Service, GatewayService }) =>
+          (Node === undefined || authorizer.may('node:read', Node.Node)) &&
+          (Service === undefined || authorizer.may('service:read', Service.Service)) &&
+          (GatewayService === undefined || authorizer.may('service:read', GatewayService.Service.Name)),
+      ),
+    }),
+  },
+  'Operator.RaftGetConfiguration': operatorRead,
+  'Operator.RaftRemovePeerByAddress': operatorWrite,
+  'Operator.RaftRemovePeerByID': operatorWrite,
+  'Operator.TransferLeader': operatorWrite,
+  'Operator.AutopilotGetConfiguration': operatorRead,
+  'Operator.AutopilotSetConfiguration': operatorWrite,
+  'Operator.ServerHealth': operatorRead,
+  'ConnectCA.Roots': open,
+  'ConnectCA.ConfigurationGet': operatorWrite,
+  'ConnectCA.ConfigurationSet': operatorWrite,
+  'ConnectCA.Sign': {
+    allows: async ({ authorizer }, { CSR }) => {
+      const { id } = await readRequest(CSR);
+      return id.kind === 'service'
+        ? authorizer.may('service:write', id.service)
+        : authorizer.may('node:write', id.agent);
+    },
+  },
+  'DiscoveryChain.Get': { allows: ({ authorizer }, { Name }) => authorizer.may('service:read', Name) },
+  'Internal.NodeInfo': {
+    narrow: narrowDump,
+  },
+  'Internal.NodeDump': {
+    narrow: narrowDump,
+  },
+  'Internal.EventFire': { allows: ({ authorizer }, { Name }) => authorizer.may('event:write', Name) },
+  'ACL.BootstrapTokens': open,
+  'ACL.TokenRead': {
+    // Who knows a secret needs no other right to read what it stands for.
+    isOpen: ({ TokenIDType }) => TokenIDType === 'secret',
+    ...aclRead,
+    narrow: ({ authorizer }, reply) =>
+      reply.Token === null || authorizer.maySingle('acl:write')
+        ? reply
+        : { ...reply, Token: { ...reply.Token, SecretID: '<hidden>' }, Redacted: true },
+  },
+  'ACL.TokenClone': aclWrite,
+  'ACL.TokenSet': aclWrite,
+  'ACL.TokenDelete': aclWrite,
+  'ACL.TokenList': aclRead,
+  'ACL.PolicyRead': aclRead,
+  'ACL.PolicySet': aclWrite,
+  'ACL.PolicyDelete': aclWrite,
+  'ACL.PolicyList': aclRead,
+  'ACL.RoleRead': aclRead,
+  'ACL.RoleSet': aclWrite,
+  'ACL.RoleDelete': aclWrite,
+  'ACL.RoleList': aclRead,
+  'ACL.BindingRuleRead': aclRead,
+  'ACL.BindingRuleSet': aclWrite,
+  'ACL.BindingRuleDelete': aclWrite,
+  'ACL.BindingRuleList': aclRead,
+  'ACL.AuthMethodRead': aclRead,
+  'ACL.AuthMethodSet': aclWrite,
+  'ACL.AuthMethodDelete': aclWrite,
+  'ACL.AuthMethodList': aclRead,
+  'ACL.Login': open,
+  'ACL.Logout': open,
+  'ACL.Authorize': open,
+  'ACL.ReplicationStatus': open,
+  'ACL.Apply': aclWrite,
+  'ACL.Get': open,
+  'ACL.List': aclWrite,
+};
+
+/** Calls that need no valid token at all: guarded by nothing, and unknown tokens do not matter. */
+export const openCalls: ReadonlySet<CallName> = new Set(
+  (Object.keys(guards) as CallName[]).filter((name) => guards[name] === open),
+);
+
+function mayWriteKey(authorizer: Authorizer, op: string, key: ByteString): boolean {
+  return op === 'delete-tree' ? authorizer.mayWriteKeysUnder(key) : authorizer.may('key:write', key);
+}
+
+function mayListKeys({ authorizer, resolver }: Caller, prefix: ByteString): boolean {
+  return !resolver.settings.keyListPolicy || authorizer.may('key:list', prefix);
+}
+
+/** Those of a map that are seen, in its order. */
+function* narrowingNames<T>(
+  all: ByName<T>,
+  sees: (entry: readonly [string, T]) => boolean,
+): Generator<void, ByName<T>> {
+  const seen = new Map<string, T>();
+  for (const entry of all) {
+    if (sees(entry)) seen.set(...entry);
+    yield;
+  }
+  return seen;
+}
+
+function mayWriteConfigEntry(authorizer: Authorizer, entry: ConfigEntryBody): boolean {
+  switch (entry.Kind) {
+    case 'proxy-defaults':
+    case 'ingress-gateway':
+    case 'terminating-gateway':
+      return authorizer.maySingle('operator:write');
+    default:
+      return authorizer.may('service:write', entry.Name);
+  }
+}
+
+function txnErrors(
+  caller: Caller,
+  ops: readonly TxnOp[],
+): readonly { readonly OpIndex: number; readonly What: string }[] {
+  const denied = deniedCatalogOps(caller, ops);
+  return ops.flatMap((op, OpIndex) =>
+    denied.has(OpIndex) || !mayTxnOp(caller, op) ? [{ OpIndex, What: permissionDenied().message }] : [],
+  );
+}
+
+/** Decides the operations outside the catalog. Reads are narrowed afterwards. */
+function mayTxnOp({ authorizer, store }: Caller, op: TxnOp): boolean {
+  if (op.KV) {
+    const { Verb, DirEnt } = op.KV;
+    if (Verb === 'get' || Verb === 'get-tree') return true;
+    if (Verb === 'check-session' || Verb === 'check-index') return authorizer.may('key:read', DirEnt.Key);
+    return mayWriteKey(authorizer, Verb, DirEnt.Key);
+  }
+  if (op.Node ?? op.Service ?? op.Check) return true;
+  if (op.Session) {
+    const found = op.Session.Session.ID ? store.session(op.Session.Session.ID).result : null;
+    return authorizer.mayIgnoringCase('session:write', found?.[0].Node ?? op.Session.Session.Node ?? '');
+  }
+  // The state store applies an intention without the endpoint's validation, and a create can replace one by its ID.
+  return !op.Intention || authorizer.may('intention:write', '*');
+}
+
+/** The request can spell the name of a node differently from the catalog. */
+function mayWriteOnNode({ authorizer, store }: Caller, right: 'node:write' | 'session:write', node: string): boolean {
+  return [node, store.node(node)?.Node ?? node].every((name) => authorizer.mayIgnoringCase(right, name));
+}
+
+function narrowTxn<R extends CallReply<'Txn.Apply'>>({ authorizer }: Caller, reply: R): R {
+  if (reply.Results === null) return reply;
+  return { ...reply, Results: reply.Results.filter(seesTxnResult(authorizer)) };
+}

@@ -1,0 +1,30 @@
+/** The form in which RPC methods and HTTP routes declare who may use them. Declarations are plain data. */
+import type { NameRight, SingleRight } from '../policy/authorizer.ts';
+
+export type Right = NameRight | SingleRight;
+
+export type Permission =
+  /** No token is needed. */
+  | { readonly kind: 'public'; readonly reason: string }
+  /** The request is denied without the rights. `scope` names the objects that they are needed for. */
+  | { readonly kind: 'required'; readonly rights: readonly Right[]; readonly scope: string }
+  /** The request succeeds, and the response contains only the objects that the token has the rights for. */
+  | { readonly kind: 'filtered'; readonly rights: readonly Right[]; readonly scope: string }
+  /** The request carries a secret that the handler verifies. No policy is involved. */
+  | { readonly kind: 'credential'; readonly credential: string };
+
+export function isPublic(reason: string): Permission {
+  return { kind: 'public', reason };
+}
+
+export function requires(rights: Right | readonly Right[], scope = ''): Permission {
+  return { kind: 'required', rights: [rights].flat(), scope };
+}
+
+export function filteredBy(rights: Right | readonly Right[], scope = ''): Permission {
+  return { kind: 'filtered', rights: [rights].flat(), scope };
+}
+
+export function provenBy(credential: string): Permission {
+  return { kind: 'credential', credential };
+}

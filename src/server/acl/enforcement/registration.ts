@@ -1,0 +1,167 @@
+/**
+ * Authorizes changes to nodes, services and checks. The agent API, the catalog and transactions all describe a request
+ * as a list of changes, so one rule applies to all of them: a change needs permission for every object that it creates,
+ * replaces, removes or refers to.
+ */
+import {
+  connectProxyKind,
+  type NodeService,
+  nodeMaintenanceCheckId,
+  serfHealthCheckId,
+  serviceMaintenanceCheckPrefix,
+} from '../../../model/index.ts';
+import type { Authorizer } from '../policy/authorizer.ts';
+
+/** The objects that exist before the request. All lookups ignore case, as the catalog does. */
+export interface RegistrationView {
+  /** The stored spelling of a node's name. */
+  nodeName(node: string): string | undefined;
+  nodeNameById(id: string): string | undefined;
+  /** The names of the services with this ID. An agent can hold several whose IDs differ only in case. */
+  serviceNames(node: string, serviceId: string): readonly string[];
+  /** The service IDs of the checks with this ID; "" stands for a node check. */
+  checkServiceIds(node: string, checkId: string): readonly string[];
+}
+
+export interface CheckChange {
+  readonly checkId: string;
+  /** "" for a node check. */
+  readonly serviceId: string;
+  /** The catalog lists a node check under this service name. */
+  readonly serviceName?: string;
+  /** The service on the same node whose check results an alias check copies. */
+  readonly aliasServiceId?: string;
+}
+
+type ServiceChange = Pick<NodeService, 'ID' | 'Service'> & Partial<Pick<NodeService, 'Kind' | 'Proxy'>>;
+
+export type RegistrationChange = { readonly node: string } & (
+  | { readonly kind: 'set-node'; readonly nodeId: string }
+  | { readonly kind: 'delete-node' }
+  | { readonly kind: 'set-service'; readonly service: ServiceChange }
+  | { readonly kind: 'delete-service'; readonly serviceId: string }
+  | ({ readonly kind: 'set-check' } & CheckChange)
+  | { readonly kind: 'delete-check'; readonly checkId: string }
+);
+
+export interface RequiredPermission {
+  readonly right: 'node:write' | 'service:write' | 'service:read';
+  readonly name: string;
+}
+
+/**
+ * Decides the changes of one request in order; a check can belong to a service that an earlier change creates.
+ * Yields, for each change, the first permission that the token lacks, or undefined if the change is allowed.
+ */
+export function* authorizeRegistration(
+  authorizer: Authorizer,
+  view: RegistrationView,
+  changes: Iterable<RegistrationChange>,
+): Generator<RequiredPermission | undefined, void> {
+  const created = new Map<string, readonly string[]>();
+  const keyOf = (node: string, serviceId: string): string => JSON.stringify([node, serviceId]).toLowerCase();
+  const requirements = new Requirements({
+    ...view,
+    serviceNames: (node, id) => created.get(keyOf(node, id)) ?? view.serviceNames(node, id),
+  });
+  for (const change of changes) {
+    const missing = requirements.of(change).find(({ right, name }) => !authorizer.mayIgnoringCase(right, name));
+    if (missing === undefined && change.kind === 'set-service') {
+      created.set(keyOf(change.node, change.service.ID), [change.service.Service]);
+    }
+    yield missing;
+  }
+}
+
+/** The first permission that the token lacks for any of the changes. */
+export function missingPermission(
+  authorizer: Authorizer,
+  view: RegistrationView,
+  changes: Iterable<RegistrationChange>,
+): RequiredPermission | undefined {
+  for (const missing of authorizeRegistration(authorizer, view, changes)) if (missing !== undefined) return missing;
+  return undefined;
+}
+
+const writeNode = (name: string): RequiredPermission => ({ right: 'node:write', name });
+const writeService = (name: string): RequiredPermission => ({ right: 'service:write', name });
+const readService = (name: string): RequiredPermission => ({ right: 'service:read', name });
+
+class Requirements {
+  readonly #view: RegistrationView;
+
+  constructor(view: RegistrationView) {
+    this.#view = view;
+  }
+
+  of(change: RegistrationChange): readonly RequiredPermission[] {
+    const { node } = change;
+    switch (change.kind) {
+      case 'set-node': {
+        // The catalog deletes the node that has this ID under another name.
+        const renamed = change.nodeId === '' ? undefined : this.#view.nodeNameById(change.nodeId);
+        return [...this.#node(node), ...(renamed === undefined ? [] : [writeNode(renamed)])];
+      }
+      case 'delete-node':
+        return this.#node(node);
+      case 'set-service':
+        return this.#setService(node, change.service);
+      case 'delete-service':
+        return this.#service(node, change.serviceId);
+      case 'set-check':
+        return this.#setCheck(node, change);
+      case 'delete-check':
+        return this.#check(node, change.checkId);
+    }
+  }
+
+  #node(node: string): readonly RequiredPermission[] {
+    return [writeNode(node), writeNode(this.#view.nodeName(node) ?? node)];
+  }
+
+  #service(node: string, serviceId: string): readonly RequiredPermission[] {
+    return this.#view.serviceNames(node, serviceId).map(writeService);
+  }
+
+  #setService(node: string, { ID, Service, Kind, Proxy }: ServiceChange): readonly RequiredPermission[] {
+    const own = [writeService(Service), ...this.#service(node, ID)];
+    if (Kind !== connectProxyKind) return own;
+    return [
+      ...own,
+      writeService(Proxy?.DestinationServiceName ?? ''),
+      ...this.#service(node, Proxy?.DestinationServiceID ?? ''),
+    ];
+  }
+
+  /** A check belongs to its service, or to the node if it has no known service. */
+  #owner(node: string, serviceId: string): readonly RequiredPermission[] {
+    const service = serviceId === '' ? [] : this.#service(node, serviceId);
+    return service.length > 0 ? service : this.#node(node);
+  }
+
+  #check(node: string, checkId: string): readonly RequiredPermission[] {
+    return this.#view.checkServiceIds(node, checkId).flatMap((serviceId) => this.#owner(node, serviceId));
+  }
+
+  #setCheck(node: string, change: CheckChange): readonly RequiredPermission[] {
+    const { checkId, serviceId, serviceName = '', aliasServiceId = '' } = change;
+    const reservedFor = reservedOwnerOf(checkId);
+    return [
+      ...this.#owner(node, serviceId),
+      ...this.#check(node, checkId),
+      ...(reservedFor === undefined ? [] : this.#owner(node, reservedFor)),
+      ...(serviceId === '' && serviceName !== '' ? [writeService(serviceName)] : []),
+      ...this.#view.serviceNames(node, aliasServiceId).map(readService),
+    ];
+  }
+}
+
+/**
+ * The service ID, or "" for the node, that a built-in check ID belongs to even while the check does not exist. A
+ * foreign check with such an ID would prevent maintenance mode or replace the node's gossip status.
+ */
+function reservedOwnerOf(checkId: string): string | undefined {
+  const id = checkId.toLowerCase();
+  if (id === serfHealthCheckId.toLowerCase() || id === nodeMaintenanceCheckId) return '';
+  return id.startsWith(serviceMaintenanceCheckPrefix) ? checkId.slice(serviceMaintenanceCheckPrefix.length) : undefined;
+}

@@ -1,0 +1,202 @@
+/**
+ * Whether a login token is signed by a key that counts. The keys are given in the configuration, or fetched from who
+ * issues the tokens. The issuer changes its keys at will, so fetched ones are fetched again when they are old, and when
+ * none of them fits a token; not more often than every few seconds, or anybody could have us ask without end. Which key
+ * fits, and whether it has signed, is for `jose` to say: it is loaded with the first login.
+ */
+import type { KeyObject } from 'node:crypto';
+import type { CompactVerifyGetKey, JWK } from 'jose';
+import { GoJsonError, parseGoJson } from '../../../codec/index.ts';
+import type { Clock, HttpClient } from '../../../interfaces/index.ts';
+import { CallError } from '../../../model/index.ts';
+import { invalidMethod, type JwtAlgorithm, type KeyOrigin } from './jwt-settings.ts';
+
+/** Longest answer to a request for keys, ms. */
+const fetchTimeoutMs = 10_000;
+/** Keys are used for so long without asking again, ms. */
+const keysMaxAgeMs = 3_600_000;
+/** Shortest time between two requests for the same keys, ms. */
+const refetchMinMs = 5_000;
+/** Keys taken from one list; issuers have two or three. */
+const keysMax = 64;
+
+/** What keys are fetched with. */
+export interface KeyFetching {
+  readonly clock: Clock;
+  readonly http: HttpClient;
+}
+
+export interface KeySource {
+  /** Whether the keys can be had, asked when a method is set. @throws CallError */
+  check(): Promise<void>;
+  /** What a token says (RFC 7515, compact form), or null when no key that counts has signed it. @throws CallError */
+  verified(token: string, algorithms: readonly JwtAlgorithm[]): Promise<Uint8Array | null>;
+}
+
+export function keySource(origin: KeyOrigin, fetching: KeyFetching): KeySource {
+  if (origin.kind === 'keys') {
+    return {
+      check: () => Promise.resolve(),
+      verified: async (token, algorithms) => payloadOf(token, await namelessKeys(origin.keys), algorithms),
+    };
+  }
+  const get = (url: string): Promise<string> => fetchText(url, origin.ca, fetching);
+  const find = origin.kind === 'jwks' ? () => Promise.resolve(origin.url) : () => discover(origin.url, get);
+  const fetched = new FetchedKeys(fetching.clock, async () => fetchKeys(await find(), get));
+  return {
+    check: async () => {
+      if (origin.kind === 'jwks') await named('JWKSURL', () => fetchKeys(origin.url, get));
+      else await named('OIDCDiscoveryURL', () => discover(origin.url, get));
+    },
+    verified: async (token, algorithms) =>
+      (await payloadOf(token, await fetched.get(false), algorithms)) ??
+      (await payloadOf(token, await fetched.get(true), algorithms)),
+  };
+}
+
+/** Keys of the configuration have no names: whatever key a token names, each of them will do. */
+async function namelessKeys(keys: readonly KeyObject[]): Promise<CompactVerifyGetKey> {
+  const { createLocalJWKSet } = await import('jose');
+  const set = createLocalJWKSet({ keys: keys.map((key) => key.export({ format: 'jwk' }) as JWK) });
+  return ({ alg }) => set({ alg });
+}
+
+async function payloadOf(
+  token: string,
+  keys: CompactVerifyGetKey,
+  algorithms: readonly JwtAlgorithm[],
+): Promise<Uint8Array | null> {
+  const { compactVerify, errors } = await import('jose');
+  const options = { algorithms: [...algorithms] };
+  try {
+    return (await compactVerify(token, keys, options)).payload;
+  } catch (error) {
+    if (error instanceof errors.JWKSMultipleMatchingKeys) {
+      // The token does not name its key: each that fits is tried.
+      for await (const key of error) {
+        const signed = await compactVerify(token, key, options).catch(() => null);
+        if (signed !== null) return signed.payload;
+      }
+      return null;
+    }
+    if (error instanceof errors.JOSEError || error instanceof DOMException) return null;
+    // A key that is too weak to prove anything.
+    if (error instanceof TypeError) throw new CallError(`cannot check the signature: ${error.message}`);
+    throw error;
+  }
+}
+
+async function named<T>(setting: string, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    if (!(error instanceof CallError)) throw error;
+    throw invalidMethod(`error checking ${setting}: ${error.message}`);
+  }
+}
+
+class FetchedKeys {
+  readonly #clock: Clock;
+  readonly #fetch: () => Promise<CompactVerifyGetKey>;
+  #keys: CompactVerifyGetKey | null = null;
+  #fetchedMs = 0;
+  /** All who wait meanwhile wait for the same answer. */
+  #underWay: Promise<CompactVerifyGetKey> | null = null;
+
+  constructor(clock: Clock, fetch: () => Promise<CompactVerifyGetKey>) {
+    this.#clock = clock;
+    this.#fetch = fetch;
+  }
+
+  get(refetch: boolean): Promise<CompactVerifyGetKey> {
+    const ageMs = this.#clock.monotonicMs() - this.#fetchedMs;
+    if (this.#keys !== null && ageMs < (refetch ? refetchMinMs : keysMaxAgeMs)) return Promise.resolve(this.#keys);
+    this.#underWay ??= this.#fetch()
+      .then((keys) => {
+        this.#keys = keys;
+        this.#fetchedMs = this.#clock.monotonicMs();
+        return keys;
+      })
+      .finally(() => {
+        this.#underWay = null;
+      });
+    return this.#underWay;
+  }
+}
+
+async function fetchKeys(url: string, get: (url: string) => Promise<string>): Promise<CompactVerifyGetKey> {
+  let text: string;
+  try {
+    text = await get(url);
+  } catch (error) {
+    if (error instanceof StatusError)
+      throw new CallError(`fetching keys oidc: get keys failed: ${error.message} ${error.body}`);
+    throw new CallError(`fetching keys oidc: get keys failed ${(error as Error).message}`, { cause: error });
+  }
+  const { keys } = parsed(text, 'fetching keys oidc: failed to decode keys');
+  const given = (Array.isArray(keys) ? (keys as unknown[]) : []).filter(
+    (key) => typeof key === 'object' && key !== null && !Array.isArray(key),
+  );
+  const { createLocalJWKSet } = await import('jose');
+  return createLocalJWKSet({ keys: given.slice(0, keysMax) as JWK[] });
+}
+
+/** Where an OpenID provider has its keys (OpenID Connect Discovery 1.0 §4). */
+async function discover(issuer: string, get: (url: string) => Promise<string>): Promise<string> {
+  let text: string;
+  try {
+    text = await get(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`);
+  } catch (error) {
+    if (error instanceof StatusError) throw new CallError(`${error.message}: ${error.body}`);
+    throw new CallError((error as Error).message, { cause: error });
+  }
+  const found = parsed(text, 'oidc: failed to decode provider discovery object');
+  if (found['issuer'] !== issuer) {
+    const told = typeof found['issuer'] === 'string' ? found['issuer'] : '';
+    throw new CallError(
+      `oidc: issuer did not match the issuer returned by provider, ` +
+        `expected ${JSON.stringify(issuer)} got ${JSON.stringify(told)}`,
+    );
+  }
+  return typeof found['jwks_uri'] === 'string' ? found['jwks_uri'] : '';
+}
+
+class StatusError extends Error {
+  readonly body: string;
+
+  constructor(status: string, body: string) {
+    super(status);
+    this.name = 'StatusError';
+    this.body = body;
+  }
+}
+
+async function fetchText(url: string, ca: string, { clock, http }: KeyFetching): Promise<string> {
+  const scheme = /^([a-z][a-z\d+.-]*):/i.exec(url)?.[1]?.toLowerCase() ?? '';
+  const failed = (why: string): Error => new Error(`Get ${JSON.stringify(url)}: ${why}`);
+  if (scheme !== 'http' && scheme !== 'https') throw failed(`unsupported protocol scheme ${JSON.stringify(scheme)}`);
+  if (!URL.canParse(url)) throw failed('invalid URL');
+  const limit = new AbortController();
+  const timer = clock.after(fetchTimeoutMs, () => limit.abort(new Error('context deadline exceeded')));
+  try {
+    const request = { method: 'GET', url, headers: {}, signal: limit.signal, ...(ca === '' ? {} : { ca }) } as const;
+    const { status, statusText, body } = await http(request).catch((error: unknown) => {
+      throw failed((error as Error).message);
+    });
+    if (status === 200) return body;
+    throw new StatusError(`${status} ${statusText}`, body);
+  } finally {
+    timer.cancel();
+  }
+}
+
+function parsed(text: string, problem: string): Readonly<Record<string, unknown>> {
+  try {
+    const value = parseGoJson(Buffer.from(text));
+    if (typeof value === 'object' && value !== null) return value as Readonly<Record<string, unknown>>;
+    throw new CallError(`${problem}: it is no object`);
+  } catch (error) {
+    if (error instanceof GoJsonError) throw new CallError(`${problem}: ${error.message}`);
+    throw error;
+  }
+}

@@ -1,0 +1,113 @@
+/**
+ * What a token may do, put together: the rules of its policies, of its roles' policies, and of what service and node
+ * identities and templated policies stand for. Tokens of equal rights share one authorizer.
+ */
+import {
+  type ACLGrants,
+  type ACLNodeIdentity,
+  type ACLPolicy,
+  type ACLRole,
+  type ACLServiceIdentity,
+  aclSyntax,
+  type ACLTemplatedPolicy,
+  type ACLToken,
+  globalManagementPolicyId,
+} from '../../../model/index.ts';
+import { Authorizer, type DefaultPolicy } from './authorizer.ts';
+import { nodeIdentityRules, serviceIdentityRules } from './identity-rules.ts';
+import { parseStoredRules } from './rules.ts';
+import { templatedRules } from './templated-policies.ts';
+
+/** Authorizers shared by tokens of equal rights; at more they are dropped and made again. */
+const authorizersMax = 1024;
+
+/** Where policies and roles are looked up; what is gone gives no rights. */
+export interface Grants {
+  policy(id: string): ACLPolicy | null | undefined;
+  role(id: string): ACLRole | null | undefined;
+}
+
+/** The policies that a token needs beside its roles'. */
+export function policyIdsOf({ Policies, Type }: Pick<ACLToken, 'Policies' | 'Type'>): readonly string[] {
+  const ids = (Policies ?? []).map(({ ID }) => ID);
+  return Type === 'management' ? [...ids, globalManagementPolicyId] : ids;
+}
+
+export class Authorizers {
+  readonly #datacenter: string;
+  readonly #defaultPolicy: DefaultPolicy;
+  readonly #authorizers = new Map<string, Authorizer>();
+  readonly #onUnknownTemplate: (template: string) => void;
+
+  /** @param onUnknownTemplate is told of a templated policy that gives no rights here. */
+  constructor(
+    datacenter: string,
+    defaultPolicy: DefaultPolicy,
+    onUnknownTemplate: (template: string) => void = () => undefined,
+  ) {
+    this.#onUnknownTemplate = onUnknownTemplate;
+    this.#datacenter = datacenter;
+    this.#defaultPolicy = defaultPolicy;
+  }
+
+  of(token: ACLToken, grants: Grants): Authorizer {
+    const policies = new Map<string, ACLPolicy>();
+    const services = new Map<string, ACLServiceIdentity>();
+    const nodes = new Map<string, ACLNodeIdentity>();
+    const addPolicy = (id: string): void => {
+      const policy = grants.policy(id) ?? undefined;
+      if (policy !== undefined && this.#holdsHere(policy.Datacenters)) policies.set(policy.ID, policy);
+    };
+    const templated = new Map<string, ACLTemplatedPolicy>();
+    const add = ({ ServiceIdentities, NodeIdentities, TemplatedPolicies }: ACLGrants): void => {
+      for (const identity of ServiceIdentities ?? []) {
+        if (this.#holdsHere(identity.Datacenters)) services.set(identity.ServiceName, identity);
+      }
+      for (const identity of NodeIdentities ?? []) {
+        if (identity.Datacenter === this.#datacenter) nodes.set(identity.NodeName, identity);
+      }
+      for (const policy of TemplatedPolicies ?? []) {
+        const { TemplateID, TemplateName, TemplateVariables, Datacenters } = policy;
+        const key = JSON.stringify([TemplateID, TemplateName, TemplateVariables?.Name ?? '']);
+        if (this.#holdsHere(Datacenters)) templated.set(key, policy);
+      }
+    };
+    add(token);
+    for (const id of policyIdsOf(token)) addPolicy(id);
+    for (const { ID } of token.Roles ?? []) {
+      const role = grants.role(ID) ?? undefined;
+      if (role === undefined) continue;
+      add(role);
+      for (const { ID: id } of role.Policies ?? []) addPolicy(id);
+    }
+    const key = JSON.stringify([
+      // After a restore, the same ID and index can belong to different rules.
+      [...policies.values()].map(({ ID, ModifyIndex, Hash }) => [ID, ModifyIndex, Hash]),
+      [...services.keys()],
+      [...nodes.keys()],
+      [...templated.keys()],
+      token.Rules,
+    ]);
+    const known = this.#authorizers.get(key);
+    if (known !== undefined) return known;
+    const rules = [
+      ...[...policies.values()].map(({ Rules, Syntax }) => parseStoredRules(Rules, Syntax)),
+      ...[...services.keys()].map(serviceIdentityRules),
+      ...[...nodes.keys()].map(nodeIdentityRules),
+      ...[...templated.values()].flatMap((policy) => {
+        const found = templatedRules(policy);
+        if (found === undefined) this.#onUnknownTemplate(policy.TemplateName || policy.TemplateID);
+        return found ?? [];
+      }),
+      ...(token.Rules === '' ? [] : [parseStoredRules(token.Rules, aclSyntax.legacy)]),
+    ];
+    const authorizer = new Authorizer(rules, this.#defaultPolicy);
+    if (this.#authorizers.size >= authorizersMax) this.#authorizers.clear();
+    this.#authorizers.set(key, authorizer);
+    return authorizer;
+  }
+
+  #holdsHere(datacenters: readonly string[] | null): boolean {
+    return datacenters === null || datacenters.length === 0 || datacenters.includes(this.#datacenter);
+  }
+}

@@ -1,0 +1,173 @@
+/**
+ * The policy language: a text in HCL or JSON says which resources may be read, listed or written. `key "a" { … }` is
+ * about that name alone, `key_prefix "a" { … }` about every name that begins so. Texts of the old system have no
+ * prefixes: there every name is one ("rules/translate").
+ */
+import { GoJsonError, HclError, parseHclOrJson } from '../../../codec/index.ts';
+import { byteStringFromUtf8 } from '../../../lib/index.ts';
+import { aclSyntax, CallError, namedResources, singleResources } from '../../../model/index.ts';
+
+/** Longest rule text, bytes; a policy is a page, and its text is read on the event loop. */
+export const rulesBytesMax = 512 * 1024;
+
+export type Access = 'deny' | 'read' | 'list' | 'write';
+
+export type NamedResource = (typeof namedResources)[number];
+export type SingleResource = (typeof singleResources)[number];
+
+export interface NameRule {
+  readonly resource: NamedResource;
+  readonly match: 'exact' | 'prefix';
+  /** Of keys: bytes, as the store has them. */
+  readonly name: string;
+  readonly access: Access;
+  /** Services only: what may be done to intentions towards them; undefined = follows from `access`. */
+  readonly intentions?: Access;
+}
+
+/** A text's rules, in its order. */
+export interface PolicyRules {
+  readonly names: readonly NameRule[];
+  readonly singles: Readonly<Partial<Record<SingleResource, Access>>>;
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/**
+ * Reads a rule text that somebody wants to store.
+ * @param syntax see `aclSyntax`.
+ * @throws CallError with the peer's text.
+ */
+export function parseRules(text: string, syntax: number = aclSyntax.current): PolicyRules {
+  if (text.length > rulesBytesMax) {
+    throw new CallError(`Failed to parse ACL rules: the text has ${text.length} bytes, ${rulesBytesMax} are allowed`);
+  }
+  // The peers read the stored text too, and refuse the mark.
+  if (text.startsWith('\ufeff')) {
+    throw new CallError('Failed to parse ACL rules: At 1:1: illegal character, a byte-order mark: save it without');
+  }
+  return rulesOf(parseText(text, false), syntax);
+}
+
+/**
+ * Reads a stored text as the peers do, whoever stored it: they pass over what stands behind the closing brace of JSON.
+ * @throws CallError
+ */
+export function parseStoredRules(text: string, syntax: number): PolicyRules {
+  return rulesOf(parseText(text, true), syntax);
+}
+
+function rulesOf(document: Fields, syntax: number): PolicyRules {
+  const legacy = syntax === aclSyntax.legacy;
+  const names: NameRule[] = [];
+  for (const resource of namedResources) {
+    for (const match of legacy ? (['exact'] as const) : (['exact', 'prefix'] as const)) {
+      const block = match === 'exact' ? resource : `${resource}_prefix`;
+      for (const [name, fields] of valuesOf(document, block).flatMap((value) => labelled(block, value))) {
+        names.push(nameRule(resource, legacy ? 'prefix' : match, block, name, fields));
+      }
+    }
+  }
+  const singles: Partial<Record<SingleResource, Access>> = {};
+  for (const resource of singleResources) {
+    const value = valueOf(document, resource);
+    if (value === undefined || value === '') continue;
+    const access = accessOf(value, false);
+    if (access === undefined) throw new CallError(`Invalid ${resource} policy: ${shown(value)}`);
+    singles[resource] = access;
+  }
+  return { names, singles };
+}
+
+function nameRule(
+  resource: NamedResource,
+  match: NameRule['match'],
+  block: string,
+  name: string,
+  fields: Fields,
+): NameRule {
+  const access = accessOf(valueOf(fields, 'policy'), resource === 'key');
+  if (access === undefined)
+    throw new CallError(`Invalid ${block} policy: ${shown(valueOf(fields, 'policy'))} for "${name}"`);
+  const rule: NameRule = { resource, match, name: resource === 'key' ? byteStringFromUtf8(name) : name, access };
+  const given = valueOf(fields, 'intentions');
+  if (resource !== 'service' || given === undefined || given === '') return rule;
+  const intentions = accessOf(given, false);
+  if (intentions === undefined)
+    throw new CallError(`Invalid ${block} intentions policy: ${shown(given)} for "${name}"`);
+  return { ...rule, intentions };
+}
+
+function parseText(text: string, restIgnored: boolean): Fields {
+  try {
+    return parseHclOrJson(text, { restIgnored }) as Fields;
+  } catch (error) {
+    if (error instanceof GoJsonError) {
+      throw new CallError(`Failed to parse ACL rules: ${error.message} (line ${error.line}, column ${error.column})`, {
+        cause: error,
+      });
+    }
+    if (error instanceof HclError) throw new CallError(`Failed to parse ACL rules: ${error.message}`, { cause: error });
+    throw error;
+  }
+}
+
+/** What stands under a word of the language, which is taken in any letter case. */
+function valuesOf(fields: Fields, word: string): unknown[] {
+  return Object.keys(fields)
+    .filter((key) => key.toLowerCase() === word)
+    .map((key) => fields[key]);
+}
+
+/** Of several the last one counts. */
+const valueOf = (fields: Fields, word: string): unknown => valuesOf(fields, word).at(-1);
+
+/** The blocks of one kind with their labels. HCL gives a list for each level, JSON an object or a list. */
+function labelled(block: string, value: unknown): (readonly [string, Fields])[] {
+  return objectsOf(block, value).flatMap((group) =>
+    Object.entries(group).flatMap(([label, inner]) =>
+      objectsOf(block, inner).map((fields): readonly [string, Fields] => [label, fields]),
+    ),
+  );
+}
+
+function objectsOf(block: string, value: unknown): readonly Fields[] {
+  if (value === undefined) return [];
+  const list: readonly unknown[] = Array.isArray(value) ? value : [value];
+  return list.map((item) => {
+    if (typeof item !== 'object' || item === null || Array.isArray(item)) {
+      throw new CallError(`Failed to parse ACL rules: ${block} must be written as ${block} "NAME" { policy = "read" }`);
+    }
+    return item as Fields;
+  });
+}
+
+function accessOf(value: unknown, mayList: boolean): Access | undefined {
+  const access = typeof value === 'string' ? value.toLowerCase() : '';
+  if (access === 'deny' || access === 'read' || access === 'write') return access;
+  return access === 'list' && mayList ? access : undefined;
+}
+
+function shown(value: unknown): string {
+  return value === undefined ? '""' : JSON.stringify(value);
+}
+
+/**
+ * Rules of the old system in today's language; comments are not kept.
+ * @throws CallError when the text cannot be read.
+ */
+export function translateRules(text: string): string {
+  parseRules(text, aclSyntax.legacy);
+  const document = parseText(text, false);
+  const parts: string[] = [];
+  for (const written of Object.keys(document)) {
+    const key = written.toLowerCase();
+    if ((singleResources as readonly string[]).includes(key)) parts.push(`${key} = ${shown(document[written])}`);
+    if (!(namedResources as readonly string[]).includes(key)) continue;
+    for (const [name, fields] of labelled(key, document[written])) {
+      const lines = Object.entries(fields).map(([field, value]) => `  ${field} = ${shown(value)}\n`);
+      parts.push(`${key}_prefix ${JSON.stringify(name)} {\n${lines.join('')}}`);
+    }
+  }
+  return parts.join('\n\n');
+}

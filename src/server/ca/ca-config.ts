@@ -1,0 +1,215 @@
+/**
+ * What the settings of the built-in certificate authority may be: read and refused in the peer's words. A root that
+ * they bring goes to where the authority has its key, and is not kept with them.
+ */
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import {
+  CertificateError,
+  formatGoDuration,
+  GoDurationError,
+  parseGoDurationMs,
+  requireSigningKey,
+} from '../../codec/index.ts';
+import { type CAConfiguration, CallError, type CAProviderState, type CARoot } from '../../model/index.ts';
+import { isUuid } from '../../state/index.ts';
+
+type Settings = CAConfiguration['Config'];
+export type CaSettings = Readonly<Record<string, unknown>>;
+
+const defaultSettings = { LeafCertTTL: '72h', RotationPeriod: '2160h', IntermediateCertTTL: '8760h' };
+/** They bring a root, and nobody reads them again. */
+const rootKeys = ['PrivateKey', 'RootCert'] as const;
+
+const hourMs = 3_600_000;
+const leafTtlMsDefault = 72 * hourMs;
+const leafTtlMsMin = hourMs;
+const leafTtlMsMax = 365 * 24 * hourMs;
+const intermediateTtlMsDefault = 365 * 24 * hourMs;
+const intermediateTtlMsMin = 3 * hourMs;
+const durationKeys = ['LeafCertTTL', 'RotationPeriod', 'IntermediateCertTTL'] as const;
+const keyBits: Readonly<Record<string, { readonly allowed: readonly number[]; readonly problem: string }>> = {
+  ec: { allowed: [224, 256, 384, 521], problem: 'EC key length must be one of (224, 256, 384, 521) bits' },
+  rsa: { allowed: [2048, 4096], problem: 'RSA key length must be 2048 or 4096 bits' },
+};
+
+/** Validity of the certificates of services and agents by stored settings, ms. */
+export function leafTtlMs(settings: Settings): number {
+  return storedMs(settings, 'LeafCertTTL', leafTtlMsDefault);
+}
+
+/** Validity of other datacenters' authorities by stored settings, ms. */
+export function intermediateTtlMs(settings: Settings): number {
+  return storedMs(settings, 'IntermediateCertTTL', intermediateTtlMsDefault);
+}
+
+/** How long a root stays known after another has taken over: twice as long as a certificate lives. */
+export function keepsOldRootMs(settings: Settings): number {
+  return 2 * leafTtlMs(settings);
+}
+
+/** Whether no certificate can be valid any more that a root has signed. */
+export function isOutOfUse(
+  { Active, RotatedOutAt = '' }: Pick<CARoot, 'Active' | 'RotatedOutAt'>,
+  nowMs: number,
+  settings: Settings,
+): boolean {
+  const outMs = Date.parse(RotatedOutAt);
+  return !Active && outMs > 0 && outMs < nowMs - keepsOldRootMs(settings);
+}
+
+function storedMs(settings: Settings, key: (typeof durationKeys)[number], defaultMs: number): number {
+  const given = settings?.[key];
+  return given === undefined || given === '' ? defaultMs : durationMs(key, given, []);
+}
+
+/** Certificates signed a second by stored settings; 0 = as many as are asked for. */
+export function certificatesPerSecond(settings: Settings): number {
+  return Math.max(0, Number(settings?.['CSRMaxPerSecond'] ?? 0)) || 0;
+}
+
+/** @throws CallError when the authority cannot be run by these settings. */
+export function requireValidCaSettings(settings: Settings): void {
+  const problems: string[] = [];
+  const durations = new Map(
+    durationKeys.flatMap((key) => {
+      const given = settings?.[key];
+      return given === undefined || given === '' ? [] : [[key, durationMs(key, given, problems)] as const];
+    }),
+  );
+  const rate = settings?.['CSRMaxPerSecond'];
+  if (typeof rate === 'string' && (rate.trim() === '' || Number.isNaN(Number(rate)))) {
+    problems.push(
+      `cannot parse 'CSRMaxPerSecond' as float: strconv.ParseFloat: parsing ${JSON.stringify(rate)}: invalid syntax`,
+    );
+  }
+  const bits = settings?.['PrivateKeyBits'];
+  if (typeof bits === 'object' && bits !== null) problems.push(unconvertible('PrivateKeyBits', 'int', bits));
+  if (problems.length > 0) {
+    const lines = problems.toSorted().map((problem) => `* ${problem}`);
+    throw refusal(`error decoding config: ${lines.length} error(s) decoding:\n\n${lines.join('\n')}`);
+  }
+  const leaf = durations.get('LeafCertTTL') ?? leafTtlMsDefault;
+  if (leaf < leafTtlMsMin) throw refusal(`leaf cert TTL must be greater or equal than ${told(leafTtlMsMin)}`);
+  if (leaf > leafTtlMsMax) throw refusal(`leaf cert TTL must be less than ${told(leafTtlMsMax)}`);
+  if ((durations.get('IntermediateCertTTL') ?? Infinity) < intermediateTtlMsMin) {
+    throw refusal('Intermediate Cert TTL must be greater or equal than 3h');
+  }
+  requireKeyKind(settings);
+  requireUsableRoot(settings ?? {});
+}
+
+/** What is kept of the settings of a new authority. */
+export function initialCaSettings(settings: CaSettings): CaSettings {
+  return { ...defaultSettings, ...withoutCluster(withoutRoot(settings)) };
+}
+
+/** The cluster that `connect.ca_config` names, "" for one by chance. */
+export function clusterIdOf({ ClusterID }: CaSettings): string {
+  return typeof ClusterID === 'string' ? ClusterID : '';
+}
+
+/** Whether the settings bring another root than the one in use. */
+export function bringsOtherRoot({ PrivateKey, RootCert }: CaSettings, inUse: CAProviderState): boolean {
+  if (typeof PrivateKey !== 'string' || PrivateKey === '') return false;
+  if (typeof RootCert === 'string' && RootCert !== '') return RootCert.trim() !== inUse.RootCert.trim();
+  return !new X509Certificate(inUse.RootCert).checkPrivateKey(createPrivateKey(PrivateKey));
+}
+
+/** Settings of the configuration that an authority, made earlier, has otherwise. */
+export function overruledSettings(settings: CaSettings, kept: Settings, root: string | undefined): readonly string[] {
+  const others = Object.entries(withoutCluster(withoutRoot(settings))).filter(
+    ([key, value]) => String(kept?.[key]) !== String(value),
+  );
+  // The cluster is not looked at: it can be changed by nobody.
+  const { RootCert } = settings;
+  const isOtherRoot = typeof RootCert === 'string' && root !== undefined && RootCert.trim() !== root.trim();
+  return [...others.map(([key]) => key), ...(isOtherRoot ? ['RootCert'] : [])];
+}
+
+/**
+ * {@link requireValidCaSettings} for a new authority, which may bring its root.
+ * @throws CallError
+ */
+export function requireUsableCaSettings(settings: CaSettings): void {
+  requireValidCaSettings(settings);
+  const clusterId = settings['ClusterID'] ?? '';
+  if (clusterId !== '' && !(typeof clusterId === 'string' && isUuid(clusterId))) {
+    throw refusal('cluster_id must be a UUID');
+  }
+  if (settings['PrivateKeyType'] !== 'rsa' && Number(settings['PrivateKeyBits']) === 224) {
+    throw refusal('a root with a key of 224 bits cannot be made here; take 256');
+  }
+}
+
+function requireUsableRoot({ PrivateKey = '', RootCert = '' }: CaSettings): void {
+  if (PrivateKey === '' && RootCert === '') return;
+  if (PrivateKey === '') throw refusal('must provide a private key when providing a root cert');
+  const key = readPem('PrivateKey', PrivateKey, createPrivateKey);
+  try {
+    requireSigningKey(key);
+  } catch (error) {
+    throw error instanceof CertificateError ? refusal(error.message) : error;
+  }
+  if (RootCert === '') return;
+  const certificate = readPem('RootCert', RootCert, (pem) => new X509Certificate(pem));
+  if (!certificate.ca) throw refusal('RootCert is not the certificate of an authority');
+  if (!certificate.checkPrivateKey(key)) throw refusal('PrivateKey is not the key of RootCert');
+}
+
+/** Empty ones bring nothing, and stay as they were given. */
+export function withoutRoot(settings: CaSettings): CaSettings {
+  return Object.fromEntries(
+    Object.entries(settings).filter(([key, value]) => value === '' || !rootKeys.some((each) => each === key)),
+  );
+}
+
+function withoutCluster(settings: CaSettings): CaSettings {
+  return Object.fromEntries(Object.entries(settings).filter(([key]) => key !== 'ClusterID'));
+}
+
+function readPem<T>(key: string, pem: unknown, read: (pem: string) => T): T {
+  try {
+    return read(String(pem));
+  } catch (error) {
+    throw new CallError(`error configuring provider: ${key} must be PEM text, not the name of a file`, {
+      cause: error,
+    });
+  }
+}
+
+function requireKeyKind(settings: Settings): void {
+  const type = settings?.['PrivateKeyType'] ?? '';
+  if (type === '') return;
+  const kind = typeof type === 'string' && Object.hasOwn(keyBits, type) ? keyBits[type] : undefined;
+  if (kind === undefined) throw refusal("private key type must be either 'ec' or 'rsa'");
+  const bits = settings?.['PrivateKeyBits'];
+  if (bits !== undefined && !kind.allowed.includes(Number(bits))) throw refusal(kind.problem);
+}
+
+function durationMs(key: string, given: unknown, problems: string[]): number {
+  if (typeof given === 'number') return given / 1e6;
+  if (typeof given === 'string') {
+    try {
+      return parseGoDurationMs(given);
+    } catch (error) {
+      if (!(error instanceof GoDurationError)) throw error;
+      problems.push(`error decoding '${key}': ${error.message}`);
+      return 0;
+    }
+  }
+  problems.push(unconvertible(key, 'time.Duration', given));
+  return 0;
+}
+
+function unconvertible(key: string, type: string, given: unknown): string {
+  const kind = Array.isArray(given) ? '[]interface {}' : 'map[string]interface {}';
+  return `'${key}' expected type '${type}', got unconvertible type '${kind}'`;
+}
+
+function refusal(text: string): CallError {
+  return new CallError(`error configuring provider: ${text}`);
+}
+
+function told(ms: number): string {
+  return formatGoDuration(ms * 1e6);
+}

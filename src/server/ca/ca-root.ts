@@ -1,0 +1,112 @@
+/** The root of the mesh's certificate authority: made anew, or the one that the configuration gives. */
+import { createPrivateKey, generateKeyPair, type KeyObject, X509Certificate } from 'node:crypto';
+import { promisify } from 'node:util';
+import { makeCertificate, x509KeyId } from '../../codec/index.ts';
+import type { Clock, Random } from '../../interfaces/index.ts';
+import type { CARoot } from '../../model/index.ts';
+import type { CaSettings } from './ca-config.ts';
+
+/** Validity of a root that is made here. */
+const rootTtlMs = 10 * 365 * 24 * 3_600_000;
+/** Certificates begin so long before now, for clocks that are behind. */
+export const backdatingMs = 60_000;
+const keyBitsDefault = { ec: 256, rsa: 2048 };
+
+export interface NewCaRoot {
+  readonly root: Omit<CARoot, 'CreateIndex' | 'ModifyIndex'>;
+  /** PEM. */
+  readonly privateKey: string;
+}
+
+/**
+ * @param settings have been looked at by `requireUsableCaSettings`.
+ * @param serial for a certificate that is made here.
+ */
+export async function makeCaRoot(
+  clusterId: string,
+  settings: CaSettings,
+  random: Random,
+  clock: Clock,
+  serial: number,
+): Promise<NewCaRoot> {
+  const given = textOf(settings['PrivateKey']);
+  const made = given === '' ? await newCaKey(settings) : undefined;
+  const key = made?.private ?? createPrivateKey(given);
+  const RootCert = textOf(settings['RootCert']) || (await selfSigned(clusterId, key, random, clock, serial));
+  const certificate = new X509Certificate(RootCert);
+  return {
+    root: {
+      ID: certificate.fingerprint.toLowerCase(),
+      Name: 'Consul CA Root Cert',
+      SerialNumber: shortSerial(certificate.serialNumber),
+      SigningKeyID: hexPairs(x509KeyId(certificate.publicKey)),
+      ExternalTrustDomain: clusterId,
+      NotBefore: rfc3339(Date.parse(certificate.validFrom)),
+      NotAfter: rfc3339(Date.parse(certificate.validTo)),
+      RootCert,
+      IntermediateCerts: null,
+      Active: true,
+      PrivateKeyType: key.asymmetricKeyType ?? '',
+      PrivateKeyBits: bitsOf(key),
+    },
+    privateKey: made?.pem ?? given,
+  };
+}
+
+async function selfSigned(
+  clusterId: string,
+  signingKey: KeyObject,
+  random: Random,
+  clock: Clock,
+  serial: number,
+): Promise<string> {
+  const notBeforeMs = clock.wallMs() - backdatingMs;
+  return await makeCertificate({
+    serial: BigInt(serial),
+    commonName: `pri-${random.uuid().slice(0, 7)}.consul.ca.${clusterId.slice(0, 8)}.consul`,
+    uri: `spiffe://${clusterId}.consul`,
+    notBeforeMs,
+    notAfterMs: notBeforeMs + rootTtlMs,
+    publicKey: signingKey,
+    signingKey,
+    isAuthority: true,
+  });
+}
+
+/**
+ * A key for an authority, of the kind that the settings name. Not at once: a long RSA key takes seconds, and this server
+ * must go on answering its peers.
+ */
+export async function newCaKey(settings: CaSettings): Promise<{ readonly private: KeyObject; readonly pem: string }> {
+  const make = promisify(generateKeyPair);
+  const type = settings['PrivateKeyType'] === 'rsa' ? 'rsa' : 'ec';
+  const bits = Number(settings['PrivateKeyBits'] || keyBitsDefault[type]);
+  const { privateKey } =
+    type === 'rsa' ? await make('rsa', { modulusLength: bits }) : await make('ec', { namedCurve: `P-${bits}` });
+  return {
+    private: privateKey,
+    pem: privateKey.export({ type: type === 'rsa' ? 'pkcs1' : 'sec1', format: 'pem' }).toString(),
+  };
+}
+
+function bitsOf(key: KeyObject): number {
+  const { modulusLength, namedCurve = '' } = key.asymmetricKeyDetails ?? {};
+  return modulusLength ?? Number(/\d{3}/.exec(namedCurve)?.[0]);
+}
+
+/** The end of a long number: the peer keeps 64 bits of it, and we what is exact. */
+function shortSerial(hex: string): number {
+  return Number(BigInt.asUintN(53, BigInt(`0x${hex}`)));
+}
+
+function textOf(value: unknown): string {
+  return typeof value === 'string' ? value : '';
+}
+
+export function hexPairs(bytes: Uint8Array): string {
+  return (Buffer.from(bytes).toString('hex').match(/../g) ?? []).join(':');
+}
+
+export function rfc3339(ms: number): string {
+  return new Date(Math.floor(ms / 1000) * 1000).toISOString().replace('.000', '');
+}

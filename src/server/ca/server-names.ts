@@ -1,0 +1,52 @@
+/** Keeps the names that identify servers (`server.<dc>.<domain>`) out of the certificates that the mesh CA signs. */
+import { CallError } from '../../model/index.ts';
+
+/**
+ * Labels that select a kind of DNS lookup where a server name has its datacenter. Ingress gateways, for example, need
+ * certificates for `*.ingress.<domain>`.
+ */
+const lookupLabels: ReadonlySet<string> = new Set(['addr', 'connect', 'ingress', 'node', 'query', 'service']);
+/** TLS libraries disagree about names with other characters, such as NUL or a comma. */
+const hostNameCharacters = /^[\w*.-]+$/;
+
+export interface ServerNameScope {
+  /** The DNS domain, with or without the final dot. */
+  readonly domain: string;
+  /** The names of the known datacenters. */
+  readonly datacenters: readonly string[];
+}
+
+/** @throws CallError if a name is malformed, or a TLS client could accept it as the name of a server. */
+export function refuseServerNames(dnsNames: readonly string[], scope: ServerNameScope): void {
+  for (const name of dnsNames) {
+    if (!hostNameCharacters.test(name)) {
+      throw new CallError(`CSR contains an invalid DNS name: ${JSON.stringify(name)}`);
+    }
+    if (matchesServerName(name, scope)) {
+      throw new CallError(`CSR contains a DNS name that is reserved for servers: ${JSON.stringify(name)}`);
+    }
+  }
+}
+
+/** Also covers `<node>.server.<dc>.<domain>`, and datacenters that have not joined yet. */
+function matchesServerName(name: string, { domain, datacenters }: ServerNameScope): boolean {
+  const labels = labelsOf(name).toReversed();
+  const domainLabels = labelsOf(domain).toReversed();
+  const [datacenter, role, ...prefix] = labels.slice(domainLabels.length);
+  if (datacenter === undefined || role === undefined) return false;
+  if (!domainLabels.every((label, index) => labelMatches(labels[index]!, label))) return false;
+  if (lookupLabels.has(datacenter) && !datacenters.some((known) => known.toLowerCase() === datacenter)) return false;
+  return prefix.length === 0 ? labelMatches(role, 'server') : role === 'server';
+}
+
+/** A label with a wildcard counts as a match for every label, because libraries differ on partial wildcards. */
+function labelMatches(pattern: string, label: string): boolean {
+  return pattern === label || pattern.includes('*');
+}
+
+function labelsOf(name: string): readonly string[] {
+  return name
+    .toLowerCase()
+    .split('.')
+    .filter((label) => label !== '');
+}

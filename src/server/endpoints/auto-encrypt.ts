@@ -1,0 +1,48 @@
+/** `AutoEncrypt.Sign`: issues the first certificate of a client agent, over a connection without a client certificate. */
+import { type AutoEncryptReply, CallError, type ServerCalls } from '../../model/index.ts';
+import type { ServersCaller } from '../../rpc/index.ts';
+import { requireAgentRequest } from '../ca/connect-ca.ts';
+import { requireDatacenter } from '../endpoint-context.ts';
+
+/** What clients are told that ask for their first certificate. */
+export interface AutoEncryptSettings {
+  /** PEM of the authorities that were configured by hand. */
+  readonly manualCaRoots: () => readonly string[];
+  readonly verifyServerHostname: boolean;
+}
+
+/**
+ * Delegates to `ConnectCA.Sign`, which forwards the request to the leader and requires `node:write` on the node that
+ * the CSR names.
+ * @param server.settings undefined unless `auto_encrypt.allow_tls` is set.
+ */
+export async function signClientCertificate(
+  server: {
+    readonly datacenter: string;
+    readonly caller: ServersCaller;
+    readonly settings: AutoEncryptSettings | undefined;
+  },
+  request: ServerCalls['AutoEncrypt.Sign']['request'],
+  signal: AbortSignal | undefined,
+): Promise<AutoEncryptReply> {
+  const { datacenter, caller, settings } = server;
+  requireDatacenter(server, request);
+  if (settings === undefined) {
+    throw new CallError('AutoEncrypt.AllowTLS must be enabled in order to use this endpoint');
+  }
+  await requireAgentRequest(request.CSR);
+  const IssuedCert = await caller.call('ConnectCA.Sign', request, signal);
+  const ConnectCARoots = await caller.call(
+    'ConnectCA.Roots',
+    { Datacenter: datacenter, Token: request.Token ?? '' },
+    signal,
+  );
+  return {
+    IssuedCert,
+    ConnectCARoots,
+    ManualCARoots: settings.manualCaRoots(),
+    // Consul's response has this field and never fills it.
+    GossipKey: '',
+    VerifyServerHostname: settings.verifyServerHostname,
+  };
+}

@@ -1,0 +1,246 @@
+import { inTurns } from '../../interfaces/index.ts';
+/** `Catalog.*`: registration, and what is registered. */
+import { sorting } from '../../lib/index.ts';
+import {
+  type ByName,
+  CallError,
+  type CallRequest,
+  type Node,
+  nodeFilterFields,
+  type NodeInfo,
+  type NodeService,
+  nodeServiceFilterFields,
+  type QueryMeta,
+  type QueryOptions,
+  serviceNodeFilterFields,
+  type TagsByService,
+} from '../../model/index.ts';
+import { type Answer, meshNodes } from '../../state/index.ts';
+import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from '../endpoint-context.ts';
+import { validatedRegister } from './register-validation.ts';
+import { filterOf, hasPairs, hasTags, metaPairs, select } from './result-filter.ts';
+import { sortNear } from './sort-by-distance.ts';
+
+const registerSample: readonly string[] = ['catalog', 'register'];
+const deregisterSample: readonly string[] = ['catalog', 'deregister'];
+const queryCounter: readonly string[] = ['catalog', 'service', 'query'];
+const tagsCounter: readonly string[] = ['catalog', 'service', 'query-tags'];
+
+type CatalogCall =
+  | 'Catalog.Register'
+  | 'Catalog.Deregister'
+  | 'Catalog.ListDatacenters'
+  | 'Catalog.ListNodes'
+  | 'Catalog.ListServices'
+  | 'Catalog.ServiceNodes'
+  | 'Catalog.NodeServices'
+  | 'Catalog.NodeServiceList';
+
+export function catalogHandlers(endpoint: Endpoint): Handlers<CatalogCall> {
+  return { ...writeHandlers(endpoint), ...listHandlers(endpoint), ...nodeHandlers(endpoint) };
+}
+
+function writeHandlers(endpoint: Endpoint): Handlers<'Catalog.Register' | 'Catalog.Deregister'> {
+  const { log } = endpoint;
+  return {
+    'Catalog.Register': async (request) => {
+      requireDatacenter(endpoint, request);
+      const valid = validatedRegister(request);
+      return await timed(endpoint, registerSample, () => log.propose({ type: 'Register', request: valid }));
+    },
+    'Catalog.Deregister': async (request) => {
+      requireDatacenter(endpoint, request);
+      if (!request.Node) throw new CallError('Must provide node');
+      return await timed(endpoint, deregisterSample, () => log.propose({ type: 'Deregister', request }));
+    },
+  };
+}
+
+function listHandlers(
+  endpoint: Endpoint,
+): Handlers<'Catalog.ListDatacenters' | 'Catalog.ListNodes' | 'Catalog.ListServices' | 'Catalog.ServiceNodes'> {
+  const { store, queries, metrics, datacenter, clock } = endpoint;
+  return {
+    'Catalog.ListDatacenters': () => Promise.resolve([datacenter]),
+    'Catalog.ListNodes': async (request, signal) => {
+      requireDatacenter(endpoint, request);
+      const filter = filterOf(request.Filter, nodeFilterFields);
+      const pairs = metaPairs(request.NodeMetaFilters);
+      const key = filter || pairs ? JSON.stringify([pairs, request.Filter]) : '';
+      const reply = await queries.run(
+        request,
+        (watch) => {
+          const { index, result } = store.nodes(watch);
+          return { ...queryMeta(endpoint, index), Nodes: result };
+        },
+        signal,
+        { read: 'nodes' },
+      );
+      const nodes = await select(
+        clock,
+        reply.Nodes,
+        key,
+        (node) => (!pairs || hasPairs(node.Meta, pairs)) && (!filter || filter(node)),
+      );
+      return { ...reply, Nodes: await sortNear(endpoint, nodes, (node) => node.Node, request.Source) };
+    },
+    'Catalog.ListServices': async (request, signal) => {
+      requireDatacenter(endpoint, request);
+      const pairs = metaPairs(request.NodeMetaFilters);
+      if (pairs === undefined) {
+        return await queries.run(
+          request,
+          (watch) => {
+            const { index, result } = store.services(watch);
+            return { ...queryMeta(endpoint, index), Services: result };
+          },
+          signal,
+          { read: 'tags' },
+        );
+      }
+      const { nodes, ...meta } = await queries.run(
+        request,
+        (watch) => {
+          const { index, result } = store.servicesByNode(watch);
+          return { ...queryMeta(endpoint, index), nodes: result };
+        },
+        signal,
+        { read: 'nodeInfos' },
+      );
+      return { ...meta, Services: await inTurns(clock, unitingTags(nodes, pairs)) };
+    },
+    'Catalog.ServiceNodes': async (request, signal) => {
+      requireDatacenter(endpoint, request);
+      const { ServiceName: name, ServiceAddress: address = '', Connect = false } = request;
+      if (name === '' && address === '') throw new CallError('Must provide service name');
+      if (name !== '') {
+        const service = { name: 'service', value: name };
+        metrics.count(queryCounter, 1, [service]);
+        for (const tag of (request.TagFilter && request.ServiceTags) || []) {
+          metrics.count(tagsCounter, 1, [service, { name: 'tag', value: tag }]);
+        }
+      }
+      const tags = request.TagFilter && !Connect ? (request.ServiceTags ?? []) : [];
+      const filter = filterOf(request.Filter, serviceNodeFilterFields);
+      const pairs = metaPairs(request.NodeMetaFilters);
+      const key = tags.length > 0 || pairs || filter ? JSON.stringify([tags, pairs, request.Filter]) : '';
+      const reply = await queries.run(
+        request,
+        (watch) => {
+          const { index, result } =
+            address !== ''
+              ? store.servicesAtAddress(address, watch)
+              : Connect
+                ? meshNodes(store, name, watch)
+                : store.serviceNodes(name, watch);
+          return { ...queryMeta(endpoint, index), ServiceNodes: result };
+        },
+        signal,
+        { read: 'catalog', name },
+      );
+      const rows = await select(
+        clock,
+        reply.ServiceNodes,
+        key,
+        (row) =>
+          hasTags(row.ServiceTags, tags) && (!pairs || hasPairs(row.NodeMeta, pairs)) && (!filter || filter(row)),
+      );
+      return { ...reply, ServiceNodes: await sortNear(endpoint, rows, (row) => row.Node, request.Source) };
+    },
+  };
+}
+
+function nodeHandlers(endpoint: Endpoint): Handlers<'Catalog.NodeServices' | 'Catalog.NodeServiceList'> {
+  const { store, queries, clock } = endpoint;
+
+  /**
+   * An unknown node has the index 1. A client that blocks on a higher index has seen the node, so it gets the index of the
+   * catalog, which the deletion has raised.
+   */
+  const metaOf = ({ MinQueryIndex = 0 }: QueryOptions, { index, result }: Answer<unknown>): QueryMeta =>
+    queryMeta(endpoint, result === null && MinQueryIndex > index ? store.dumpIndex() : index);
+
+  /** A node and the list of its services, without those that the request's filter leaves out; null when it is unknown. */
+  const listed = async (
+    request: CallRequest<'Catalog.NodeServiceList'>,
+    signal: AbortSignal | undefined,
+  ): Promise<QueryMeta & { readonly found: { readonly Node: Node; readonly list: readonly NodeService[] } | null }> => {
+    const filter = filterOf(request.Filter, nodeServiceFilterFields);
+    const { found, ...meta } = await queries.run(
+      request,
+      (watch) => {
+        const read = store.nodeServiceList(request.Node, watch);
+        return { ...metaOf(request, read), found: read.result };
+      },
+      signal,
+      { read: 'servicesOfNode', name: request.Node },
+    );
+    if (found === null) return { ...meta, found };
+    const list = filter === undefined ? found.list : await select(clock, found.list, request.Filter!, filter);
+    return { ...meta, found: { Node: found.node, list } };
+  };
+
+  return {
+    'Catalog.NodeServices': async (request, signal) => {
+      requireDatacenter(endpoint, request);
+      if (request.Node === '') throw new CallError('Must provide node');
+      if (request.Filter) {
+        const { found, ...meta } = await listed(request, signal);
+        if (found === null) return { ...meta, NodeServices: null };
+        return { ...meta, NodeServices: { Node: found.Node, Services: await inTurns(clock, byId(found.list)) } };
+      }
+      return await queries.run(
+        request,
+        (watch) => {
+          const read = store.nodeServices(request.Node, watch);
+          const NodeServices = read.result && { Node: read.result.node, Services: read.result.map };
+          return { ...metaOf(request, read), NodeServices };
+        },
+        signal,
+      );
+    },
+    'Catalog.NodeServiceList': async (request, signal) => {
+      requireDatacenter(endpoint, request);
+      if (request.Node === '') throw new CallError('Must provide node');
+      const { found, ...meta } = await listed(request, signal);
+      return { ...meta, NodeServices: { Node: found?.Node ?? null, Services: found?.list ?? null } };
+    },
+  };
+}
+
+/** The services on nodes that have the pairs, with the union of their tags. */
+function* unitingTags(
+  nodes: readonly NodeInfo[],
+  pairs: readonly (readonly [string, string])[],
+): Generator<void, TagsByService> {
+  const names: string[] = [];
+  const tags = new Map<string, Set<string>>();
+  for (const { Meta, Services } of nodes) {
+    yield;
+    if (!hasPairs(Meta, pairs)) continue;
+    for (const { Service, Tags } of Services) {
+      let union = tags.get(Service);
+      if (union === undefined) {
+        names.push(Service);
+        tags.set(Service, (union = new Set()));
+      }
+      for (const tag of Tags ?? []) union.add(tag);
+      yield;
+    }
+  }
+  const inOrder = new Map<string, readonly string[]>();
+  for (const name of yield* sorting(names, (a, b) => (a < b ? -1 : 1))) {
+    inOrder.set(name, Object.freeze([...tags.get(name)!]));
+    yield;
+  }
+  return inOrder;
+}
+
+function* byId(services: readonly NodeService[]): Generator<void, ByName<NodeService>> {
+  const map = new Map<string, NodeService>();
+  for (const service of yield* sorting(services, (a, b) => (a.ID < b.ID ? -1 : 1))) {
+    map.set(service.ID, service);
+    yield;
+  }
+  return map;
+}

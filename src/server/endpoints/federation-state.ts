@@ -1,0 +1,171 @@
+import type { Clock, Logger } from '../../interfaces/index.ts';
+/**
+ * `FederationState.*`: where the mesh gateways of each datacenter are, and the leader's duty to say so of its own.
+ */
+import { CallError, type CheckServiceNode } from '../../model/index.ts';
+import type { StateStore } from '../../state/index.ts';
+import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
+import type { CommandLog } from '../log/command-log.ts';
+import type { Primary } from '../primary-datacenter.ts';
+
+const gatewayKind = 'mesh-gateway';
+/** Between two looks (ms): gateways move rarely, and a look walks over all services. Also after a failed write. */
+const pauseMs = 10_000;
+
+type Calls =
+  | 'FederationState.Apply'
+  | 'FederationState.Get'
+  | 'FederationState.List'
+  | 'FederationState.ListMeshGateways';
+
+export function federationStateHandlers(endpoint: Endpoint): Handlers<Calls> {
+  const { store, queries, log } = endpoint;
+  return {
+    'FederationState.Apply': async (request) => {
+      requireDatacenter(endpoint, request);
+      if (!request.State) throw new CallError('missing federation state');
+      return (await log.propose({ type: 'FederationState', request })) ?? false;
+    },
+    'FederationState.Get': (request, signal) => {
+      requireDatacenter(endpoint, { Datacenter: request.TargetDatacenter });
+      return queries.run(
+        request,
+        (watch) => {
+          const { index, result } = store.federationStates.get(request.Datacenter, watch);
+          return { ...queryMeta(endpoint, index), State: result ?? null };
+        },
+        signal,
+      );
+    },
+    'FederationState.List': (request, signal) => {
+      requireDatacenter(endpoint, request);
+      return queries.run(
+        request,
+        (watch) => {
+          const { index, result } = store.federationStates.list(watch);
+          return { ...queryMeta(endpoint, index), States: result };
+        },
+        signal,
+      );
+    },
+    'FederationState.ListMeshGateways': (request, signal) => {
+      requireDatacenter(endpoint, request);
+      return queries.run(
+        request,
+        (watch) => {
+          const { index, result } = store.federationStates.list(watch);
+          const DatacenterNodes = Object.fromEntries(
+            result
+              .filter(({ MeshGateways }) => (MeshGateways ?? []).length > 0)
+              .map(({ Datacenter, MeshGateways }) => [Datacenter, MeshGateways ?? []]),
+          );
+          return { ...queryMeta(endpoint, index), DatacenterNodes };
+        },
+        signal,
+      );
+    },
+  };
+}
+
+/** Writes the own datacenter's state when there is none or its mesh gateways have changed. */
+export class FederationStateUpkeep {
+  readonly #store: StateStore;
+  readonly #log: CommandLog;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #datacenter: string;
+  readonly #primary: Primary;
+  readonly #follow: boolean;
+  /** Ends the wait for the next look; null while this server does not lead. */
+  #letGo: (() => void) | null = null;
+
+  constructor(parts: {
+    readonly store: StateStore;
+    readonly log: CommandLog;
+    readonly clock: Clock;
+    readonly logger: Logger;
+    readonly datacenter: string;
+    /** Where it is written; elsewhere it arrives as a copy. */
+    readonly primary: Primary;
+    /** Whether there can be gateways at all; else the state is written once. */
+    readonly follow: boolean;
+  }) {
+    this.#store = parts.store;
+    this.#log = parts.log;
+    this.#clock = parts.clock;
+    this.#logger = parts.logger;
+    this.#datacenter = parts.datacenter;
+    this.#primary = parts.primary;
+    this.#follow = parts.follow;
+  }
+
+  /** Takes up the duty; in the primary datacenter it resolves when the state has been written, or has failed to be. */
+  async start(): Promise<void> {
+    this.#letGo ??= () => undefined;
+    const looked = this.#look();
+    // Another datacenter may take its time, and the other duties do not depend on it.
+    if (this.#primary.isHere) await looked;
+  }
+
+  stop(): void {
+    this.#letGo?.();
+    this.#letGo = null;
+  }
+
+  /** Writes until nothing is left to write, then waits for the next change. */
+  async #look(): Promise<void> {
+    while (this.#letGo !== null) {
+      const watch: string[] = [];
+      const gateways = this.#store.healthOfKind(gatewayKind, watch).result;
+      const known = this.#store.federationStates.get(this.#datacenter, watch).result;
+      if (known !== undefined && sameInstances(known.MeshGateways ?? [], gateways)) {
+        if (this.#follow) this.#letGo = this.#store.watch(watch, () => this.#lookLater());
+        return;
+      }
+      try {
+        await this.#write(gateways);
+      } catch (error) {
+        // Elsewhere replication says what is wrong with the primary.
+        this.#logger[this.#primary.isHere ? 'warn' : 'debug']('could not write the federation state', { error });
+        this.#lookLater();
+        return;
+      }
+      if (!this.#primary.isHere) {
+        // The copy is under way.
+        this.#lookLater();
+        return;
+      }
+    }
+  }
+
+  #lookLater(): void {
+    if (this.#letGo === null) return;
+    const timer = this.#clock.after(pauseMs, () => void this.#look());
+    this.#letGo = () => timer.cancel();
+  }
+
+  async #write(gateways: readonly CheckServiceNode[]): Promise<void> {
+    const State = {
+      Datacenter: this.#datacenter,
+      MeshGateways: gateways.length === 0 ? null : gateways,
+      UpdatedAt: new Date(this.#clock.wallMs()).toISOString(),
+      PrimaryModifyIndex: 0,
+    };
+    const request = { Datacenter: this.#datacenter, Op: 'upsert', State } as const;
+    if (this.#primary.isHere) await this.#log.propose({ type: 'FederationState', request });
+    else await this.#primary.call('FederationState.Apply', { ...request, Token: this.#primary.replicationToken });
+  }
+}
+
+/** Records are immutable, so their indexes tell whether anything about them has changed. */
+function sameInstances(a: readonly CheckServiceNode[], b: readonly CheckServiceNode[]): boolean {
+  const marks = (all: readonly CheckServiceNode[]): string =>
+    JSON.stringify(
+      all.map(({ Node, Service, Checks }) => [
+        [Node.Node, Node.ModifyIndex],
+        [Service.ID, Service.ModifyIndex],
+        ...Checks.map(({ CheckID, ModifyIndex }) => [CheckID, ModifyIndex]),
+      ]),
+    );
+  return marks(a) === marks(b);
+}

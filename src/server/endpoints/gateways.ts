@@ -1,0 +1,88 @@
+import { visitInTurns } from '../../interfaces/index.ts';
+/** Calls about gateways and about services as a whole, mostly for the UI. */
+import {
+  CallError,
+  type CheckServiceNode,
+  checkServiceNodeFilterFields,
+  type QueryMeta,
+  type QueryOptions,
+  type ServiceInfo,
+} from '../../model/index.ts';
+import { gatewayServices, type SummarySources, summarySources } from '../../state/index.ts';
+import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
+import { instancesOf, summaryOf } from './catalog-summary.ts';
+import { filterOf } from './result-filter.ts';
+
+export function gatewayHandlers(
+  endpoint: Endpoint,
+): Handlers<'Catalog.GatewayServices' | 'Internal.ServiceDump' | 'Internal.GatewayServiceDump' | 'Internal.Summary'> {
+  const { store, queries, clock } = endpoint;
+
+  /** The whole catalog at one moment. */
+  const sourcesFor = async (
+    request: QueryOptions,
+    signal: AbortSignal | undefined,
+  ): Promise<QueryMeta & { readonly sources: SummarySources }> => {
+    return await queries.run(
+      request,
+      (watch) => {
+        const index = store.dumpIndex(watch);
+        return { ...queryMeta(endpoint, index), sources: summarySources(store).result };
+      },
+      signal,
+      { read: 'everything' },
+    );
+  };
+
+  return {
+    'Catalog.GatewayServices': (request, signal) => {
+      requireDatacenter(endpoint, request);
+      return queries.run(
+        request,
+        (watch) => {
+          const { index, result } = gatewayServices(store, request.ServiceName, watch);
+          return { ...queryMeta(endpoint, index), Services: result };
+        },
+        signal,
+      );
+    },
+    'Internal.ServiceDump': async (request, signal) => {
+      requireDatacenter(endpoint, request);
+      const filter = filterOf(request.Filter, checkServiceNodeFilterFields);
+      const kind = request.UseServiceKind === true ? (request.ServiceKind ?? '') : undefined;
+      const { sources, ...meta } = await sourcesFor(request, signal);
+      const all = await instancesOf(clock, sources);
+      if (kind === undefined && filter === undefined) return { ...meta, Nodes: all };
+      const Nodes: CheckServiceNode[] = [];
+      await visitInTurns(clock, all, (instance) => {
+        if ((kind === undefined || instance.Service.Kind === kind) && filter?.(instance) !== false)
+          Nodes.push(instance);
+      });
+      return { ...meta, Nodes };
+    },
+    'Internal.Summary': async (request, signal) => {
+      requireDatacenter(endpoint, request);
+      const { sources, ...meta } = await sourcesFor(request, signal);
+      return { ...meta, ...(await summaryOf(clock, sources)) };
+    },
+    'Internal.GatewayServiceDump': (request, signal) => {
+      requireDatacenter(endpoint, request);
+      if (request.ServiceName === '') throw new CallError('Must provide gateway name');
+      return queries.run(
+        request,
+        (watch) => {
+          const links = gatewayServices(store, request.ServiceName, watch);
+          let { index } = links;
+          const Dump = links.result.flatMap((link): ServiceInfo[] => {
+            const instances = store.serviceHealth(link.Service.Name, watch);
+            index = Math.max(index, instances.index);
+            if (instances.result.length === 0) return [{ GatewayService: link }];
+            return instances.result.map((instance) => ({ ...instance, GatewayService: link }));
+          });
+          return { ...queryMeta(endpoint, index), Dump };
+        },
+        signal,
+      );
+    },
+  };
+}

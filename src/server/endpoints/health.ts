@@ -1,0 +1,137 @@
+import { inTurns, selecting } from '../../interfaces/index.ts';
+/** `Health.*`: checks, and instances with the checks that concern them. */
+import {
+  CallError,
+  type CheckServiceNode,
+  checkServiceNodeFilterFields,
+  type DCSpecificRequest,
+  type HealthCheck,
+  healthCheckFilterFields,
+  healthFilterTypes,
+  type Node,
+  type QueryMeta,
+} from '../../model/index.ts';
+import { type Answer, ingressHealth, meshHealth } from '../../state/index.ts';
+import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
+import type { Need } from '../sliced-reads.ts';
+import { filterOf, hasPairs, hasTags, metaPairs, select } from './result-filter.ts';
+import { sortNear } from './sort-by-distance.ts';
+
+const queryCounter: readonly string[] = ['health', 'service', 'query'];
+const tagsCounter: readonly string[] = ['health', 'service', 'query-tags'];
+
+export function healthHandlers(
+  endpoint: Endpoint,
+): Handlers<'Health.ChecksInState' | 'Health.NodeChecks' | 'Health.ServiceChecks' | 'Health.ServiceNodes'> {
+  const { store, queries, metrics, clock } = endpoint;
+
+  /** Answers with a list of checks. Their nodes' metadata is not part of them, so nothing may be kept for it. */
+  const answerChecks = async (
+    request: DCSpecificRequest,
+    signal: AbortSignal | undefined,
+    read: (watch?: string[]) => Answer<readonly HealthCheck[]>,
+    need?: Need,
+  ): Promise<QueryMeta & { readonly HealthChecks: readonly HealthCheck[] }> => {
+    requireDatacenter(endpoint, request);
+    const filter = filterOf(request.Filter, healthCheckFilterFields);
+    const pairs = metaPairs(request.NodeMetaFilters);
+    if (pairs !== undefined) await queries.prepare({ read: 'nodes' });
+    const { checks, nodes, ...meta } = await queries.run(
+      request,
+      (watch) => {
+        const { index, result } = read(watch);
+        const all = pairs && store.nodes(watch);
+        return { ...queryMeta(endpoint, Math.max(index, all?.index ?? 0)), checks: result, nodes: all?.result };
+      },
+      signal,
+      need,
+    );
+    const onNodes = nodes && pairs ? await inTurns(clock, selectingOn(nodes, pairs, checks)) : checks;
+    const kept = filter === undefined ? onNodes : await select(clock, onNodes, request.Filter!, filter);
+    return { ...meta, HealthChecks: await sortNear(endpoint, kept, (check) => check.Node, request.Source) };
+  };
+
+  return {
+    'Health.ChecksInState': (request, signal) =>
+      answerChecks(request, signal, (watch) => store.checksInState(request.State, watch), {
+        read: 'checksInState',
+        name: request.State,
+      }),
+    'Health.NodeChecks': (request, signal) =>
+      answerChecks(request, signal, (watch) => store.nodeChecks(request.Node, watch), {
+        read: 'checksOfNode',
+        name: request.Node,
+      }),
+    // oxlint-disable-next-line require-await -- a refusal must become a rejection
+    'Health.ServiceChecks': async (request, signal) => {
+      requireDatacenter(endpoint, request);
+      if (request.TagFilter) throw new CallError('Tag filtering is not supported');
+      return answerChecks(request, signal, (watch) => store.serviceChecks(request.ServiceName, watch), {
+        read: 'checksOfService',
+        name: request.ServiceName,
+      });
+    },
+    'Health.ServiceNodes': async (request, signal) => {
+      requireDatacenter(endpoint, request);
+      const { ServiceName: name, Connect = false, Ingress = false } = request;
+      if (name === '') throw new CallError('Must provide service name');
+      const service = { name: 'service', value: name };
+      metrics.count(queryCounter, 1, [service]);
+      const tags = request.TagFilter && !Connect ? (request.ServiceTags ?? []) : [];
+      for (const tag of tags) metrics.count(tagsCounter, 1, [service, { name: 'tag', value: tag }]);
+      const filter = filterOf(request.Filter, checkServiceNodeFilterFields);
+      const pairs = metaPairs(request.NodeMetaFilters);
+      const healthy = healthFilterOf(request.HealthFilterType);
+      const key =
+        tags.length > 0 || pairs || filter || healthy
+          ? JSON.stringify([tags, pairs, request.Filter, request.HealthFilterType])
+          : '';
+      const reply = await queries.run(
+        request,
+        (watch) => {
+          const { index, result } = Connect
+            ? meshHealth(store, name, watch)
+            : Ingress && tags.length === 0
+              ? ingressHealth(store, name, watch)
+              : store.serviceHealth(name, watch);
+          return { ...queryMeta(endpoint, index), Nodes: result };
+        },
+        signal,
+        { read: 'health', name },
+      );
+      const rows = await select(
+        clock,
+        reply.Nodes,
+        key,
+        (row) =>
+          hasTags(row.Service.Tags, tags) &&
+          (!pairs || hasPairs(row.Node.Meta, pairs)) &&
+          (!filter || filter(row)) &&
+          (!healthy || healthy(row)),
+      );
+      return { ...reply, Nodes: await sortNear(endpoint, rows, (row) => row.Node.Node, request.Source) };
+    },
+  };
+}
+
+/** The checks on nodes that have the pairs. */
+function* selectingOn(
+  nodes: readonly Node[],
+  pairs: readonly (readonly [string, string])[],
+  checks: readonly HealthCheck[],
+): Generator<void, readonly HealthCheck[]> {
+  const kept = yield* selecting(nodes, (node) => hasPairs(node.Meta, pairs));
+  const names = new Set<string>();
+  for (const { Node: name } of kept) {
+    names.add(name);
+    yield;
+  }
+  return yield* selecting(checks, (check) => names.has(check.Node));
+}
+
+/** What an agent wants that leaves it to the servers; undefined when it wants all. */
+function healthFilterOf(type: number | undefined): ((row: CheckServiceNode) => boolean) | undefined {
+  if (type === healthFilterTypes.notCritical) return ({ Checks }) => Checks.every((c) => c.Status !== 'critical');
+  if (type === healthFilterTypes.passing) return ({ Checks }) => Checks.every((c) => c.Status === 'passing');
+  return undefined;
+}

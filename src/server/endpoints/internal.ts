@@ -1,0 +1,44 @@
+/** `Internal.*`: nodes with everything on them, as the UI reads them. */
+import { nodeInfoFilterFields } from '../../model/index.ts';
+import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
+import { filterOf, hasPairs, metaPairs, select } from './result-filter.ts';
+
+export function internalHandlers(endpoint: Endpoint): Handlers<'Internal.NodeInfo' | 'Internal.NodeDump'> {
+  const { store, queries, clock } = endpoint;
+  return {
+    'Internal.NodeInfo': (request, signal) => {
+      requireDatacenter(endpoint, request);
+      return queries.run(
+        request,
+        (watch) => {
+          const { index, result } = store.nodeInfo(request.Node, watch);
+          return { ...queryMeta(endpoint, index), Dump: result };
+        },
+        signal,
+        { read: 'nodeInfo', name: request.Node },
+      );
+    },
+    'Internal.NodeDump': async (request, signal) => {
+      requireDatacenter(endpoint, request);
+      const filter = filterOf(request.Filter, nodeInfoFilterFields);
+      const pairs = metaPairs(request.NodeMetaFilters);
+      const key = filter || pairs ? JSON.stringify(['dump', pairs, request.Filter]) : '';
+      const reply = await queries.run(
+        request,
+        (watch) => {
+          const { index, result } = store.nodeDump(watch);
+          return { ...queryMeta(endpoint, index), Dump: result };
+        },
+        signal,
+        { read: 'nodeInfos' },
+      );
+      const Dump = await select(
+        clock,
+        reply.Dump,
+        key,
+        (info) => (!pairs || hasPairs(info.Meta, pairs)) && (!filter || filter(info)),
+      );
+      return { ...reply, Dump };
+    },
+  };
+}

@@ -1,0 +1,60 @@
+import { inTurns } from '../../interfaces/index.ts';
+/** `KVS.*`: the key/value store. */
+import type { ByteString } from '../../lib/index.ts';
+import { CallError, type DirEntry, kvOps, type QueryOptions } from '../../model/index.ts';
+import { namingKeys } from '../../state/index.ts';
+import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from '../endpoint-context.ts';
+
+const applySample: readonly string[] = ['kvs', 'apply'];
+
+export function kvsHandlers(endpoint: Endpoint): Handlers<'KVS.Apply' | 'KVS.Get' | 'KVS.List' | 'KVS.ListKeys'> {
+  const { store, queries, log, lockDelays, clock } = endpoint;
+  const list = (options: QueryOptions, prefix: ByteString, signal: AbortSignal | undefined) =>
+    queries.run(
+      options,
+      (watch) => {
+        const { index, result } = store.kvList(prefix, watch);
+        return { ...queryMeta(endpoint, index), Entries: result };
+      },
+      signal,
+      { read: 'keys', name: prefix },
+    );
+  return {
+    'KVS.Apply': async (request) => {
+      requireDatacenter(endpoint, request);
+      if (!(kvOps as readonly string[]).includes(request.Op)) {
+        throw new CallError(`Invalid KVS operation '${request.Op as string}'`);
+      }
+      if (request.DirEnt.Key === '' && request.Op !== 'delete-tree') throw new CallError('Must provide key');
+      if (request.Op === 'lock' && lockDelays.isDelayed(request.DirEnt.Key)) return false;
+      return await timed(endpoint, applySample, async () => (await log.propose({ type: 'KVS', request })) ?? false);
+    },
+    'KVS.Get': (request, signal) => {
+      requireDatacenter(endpoint, request);
+      return queries.run(
+        request,
+        (watch) => {
+          const { index, result } = store.kvGet(request.Key, watch);
+          return { ...queryMeta(endpoint, index), Entries: result };
+        },
+        signal,
+      );
+    },
+    'KVS.List': (request, signal) => {
+      requireDatacenter(endpoint, request);
+      return list(request, request.Key, signal);
+    },
+    'KVS.ListKeys': async (request, signal) => {
+      requireDatacenter(endpoint, request);
+      const { Entries, ...meta } = await list(request, request.Prefix, signal);
+      if (Entries === null) return { ...meta, Keys: null };
+      const names = namingKeys(keysOf(Entries), request.Prefix, request.Seperator ?? '');
+      return { ...meta, Keys: await inTurns(clock, names) };
+    },
+  };
+}
+
+/** One by one, as they are looked at. */
+function* keysOf(entries: readonly DirEntry[]): Generator<ByteString, void> {
+  for (const { Key } of entries) yield Key;
+}

@@ -1,0 +1,201 @@
+/**
+ * Calls that only agents and servers make: how this server's log stands, and what agents resolve tokens with. No front
+ * door asks for them, so their rights are looked at here.
+ */
+import { formatGoDuration } from '../codec/index.ts';
+import { inTurns } from '../interfaces/index.ts';
+import {
+  type ACLGrants,
+  type ACLToken,
+  anonymousTokenSecret,
+  CallError,
+  type DCRequest,
+  type QueryMeta,
+  type ServerCallName,
+  type ServerCalls,
+  type ServerStats,
+} from '../model/index.ts';
+import type { InsecureCallName, ServersCaller } from '../rpc/index.ts';
+import type { Answer } from '../state/index.ts';
+import { type AclEndpoint, requirePrimary } from './acl/endpoint-context.ts';
+import { legacyOf } from './acl/legacy.ts';
+import { permissionDenied, tokenNotFound } from './acl/resolver.ts';
+import { managementToken } from './acl/tokens.ts';
+import type { ConnectCa } from './ca/connect-ca.ts';
+import { queryMeta, requireDatacenter } from './endpoint-context.ts';
+import { type AutoEncryptSettings, signClientCertificate } from './endpoints/auto-encrypt.ts';
+import { type CommandLog, neverHeardNs } from './log/command-log.ts';
+
+type ServerHandler<M extends ServerCallName> = (
+  request: ServerCalls[M]['request'],
+  signal: AbortSignal | undefined,
+) => Promise<ServerCalls[M]['reply']>;
+export type ServerHandlers<M extends ServerCallName> = { readonly [N in M]: ServerHandler<N> };
+export type SecureServerCallName = Exclude<ServerCallName, InsecureCallName>;
+
+const hiddenSecret = '<hidden>';
+
+export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa): ServerHandlers<SecureServerCallName> {
+  const { store, log, queries, resolver } = endpoint;
+
+  const requireAcl = (): void => {
+    if (!resolver.enabled) throw new CallError('ACL support disabled');
+  };
+  const require = async (token: string | undefined, right: 'acl:read' | 'operator:write'): Promise<void> => {
+    await resolver.learn(token ?? '');
+    if (resolver.resolve(token ?? '')?.maySingle(right) === false) throw permissionDenied();
+  };
+  /** The token that a call is made with. */
+  const callerOf = (secret: string | undefined): ACLToken => {
+    requireAcl();
+    const token = store.acl.tokenRecord(secret || anonymousTokenSecret);
+    if (token === undefined || resolver.isExpired(token)) throw tokenNotFound();
+    return token;
+  };
+  const rolesOf = (token: ACLToken) =>
+    (token.Roles ?? []).map(({ ID }) => store.acl.roleRecord(ID)).filter((role) => role !== undefined);
+  const batchRead = async <T, R>(
+    request: DCRequest,
+    wanted: (watch?: string[]) => Answer<readonly T[]>,
+    reply: (found: readonly T[]) => R,
+    signal: AbortSignal | undefined,
+  ): Promise<R & QueryMeta> => {
+    requireDatacenter(endpoint, request);
+    requireAcl();
+    await require(request.Token, 'acl:read');
+    const response = await queries.run(
+      request,
+      (watch) => {
+        const { index, result } = wanted(watch);
+        return { ...reply(result), ...queryMeta(endpoint, index) };
+      },
+      signal,
+    );
+    await require(request.Token, 'acl:read');
+    return response;
+  };
+
+  return {
+    // oxlint-disable-next-line require-await -- the type is that of a question to others
+    'Status.RaftStats': async () => raftStats(log),
+    'Catalog.ServiceList': async (request, signal) => {
+      requireDatacenter(endpoint, request);
+      await resolver.learn(request.Token ?? '');
+      // An unknown token is refused before the query waits.
+      resolver.resolve(request.Token ?? '');
+      const { names, ...meta } = await queries.run(
+        request,
+        (watch) => {
+          const { index, result } = store.services(watch);
+          return { ...queryMeta(endpoint, index), names: [...result].map(([name]) => name) };
+        },
+        signal,
+      );
+      await resolver.learn(request.Token ?? '');
+      const authorizer = resolver.resolve(request.Token ?? '');
+      const visible = names.filter((name) => authorizer?.may('service:read', name) !== false);
+      return { ...meta, Services: visible.map((Name) => ({ Name })) };
+    },
+    'ConnectCA.SignIntermediate': async (request) => {
+      requireDatacenter(endpoint, request);
+      await require(request.Token, 'operator:write');
+      return await connectCa.signIntermediate(request.CSR);
+    },
+    'ACL.Bootstrap': async (request) => {
+      requireDatacenter(endpoint, request);
+      requireAcl();
+      requirePrimary(endpoint);
+      const done = store.acl.bootstrapIndex;
+      if (done !== 0) throw new CallError(`ACL bootstrap no longer allowed (reset index: ${done})`);
+      const Token = managementToken(endpoint, endpoint.random.uuid(), 'Bootstrap Token');
+      await log.propose({ type: 'ACLBootstrap', request: { Token, ResetIndex: 0 } });
+      return legacyOf(store.acl.tokenRecord(Token.SecretID) ?? Token);
+    },
+    'ACL.TokenBatchRead': async (request, signal) => {
+      requireDatacenter(endpoint, request);
+      requireAcl();
+      await require(request.Token, 'acl:read');
+      const meta = await queries.run(request, (watch) => queryMeta(endpoint, store.acl.tokensIndex(watch)), signal);
+      const wanted = new Set(request.AccessorIDs);
+      const found = await inTurns(endpoint.clock, tokensOf(endpoint, wanted));
+      await require(request.Token, 'acl:read');
+      const maySeeSecrets = resolver.resolve(request.Token ?? '')?.maySingle('acl:write') !== false;
+      const Tokens = maySeeSecrets ? found : found.map((token) => ({ ...token, SecretID: hiddenSecret }));
+      const Removed = found.length < wanted.size;
+      return { ...meta, Tokens, Redacted: !maySeeSecrets && found.length > 0, Removed };
+    },
+    'ACL.PolicyBatchRead': (request, signal) =>
+      batchRead(
+        request,
+        (watch) => store.acl.policiesOf(request.PolicyIDs, watch),
+        (Policies) => ({ Policies }),
+        signal,
+      ),
+    // oxlint-disable-next-line require-await -- a refusal must become a rejection, and nothing here waits
+    'ACL.PolicyResolve': async (request) => {
+      requireDatacenter(endpoint, request);
+      const token = callerOf(request.Token);
+      const own = new Set([token, ...rolesOf(token)].flatMap((grants: ACLGrants) => idsOf(grants.Policies)));
+      const Policies = request.PolicyIDs.filter((id) => own.has(id))
+        .map((id) => store.acl.policyRecord(id))
+        .filter((policy) => policy !== undefined);
+      return { ...queryMeta(endpoint, 0), Policies };
+    },
+    'ACL.RoleBatchRead': (request, signal) =>
+      batchRead(
+        request,
+        (watch) => store.acl.rolesOf(request.RoleIDs, watch),
+        (Roles) => ({ Roles }),
+        signal,
+      ),
+    // oxlint-disable-next-line require-await -- a refusal must become a rejection, and nothing here waits
+    'ACL.RoleResolve': async (request) => {
+      requireDatacenter(endpoint, request);
+      const wanted = new Set(request.RoleIDs);
+      return {
+        ...queryMeta(endpoint, 0),
+        Roles: rolesOf(callerOf(request.Token)).filter(({ ID }) => wanted.has(ID)),
+      };
+    },
+    'ACL.GetPolicy': (request) => {
+      requireDatacenter(endpoint, request);
+      requireAcl();
+      return Promise.reject(
+        new CallError('policies of the kind before Consul 1.4 are not kept here: upgrade the agent that asks for them'),
+      );
+    },
+  };
+}
+
+/** Yields: Consul's secondaries ask for all tokens at once. */
+function* tokensOf({ store, resolver }: AclEndpoint, accessors: Iterable<string>): Generator<void, ACLToken[]> {
+  const found: ACLToken[] = [];
+  for (const accessor of accessors) {
+    const token = store.acl.tokenByAccessor(accessor).result;
+    if (token !== null && !resolver.isExpired(token)) found.push(token);
+    yield;
+  }
+  return found;
+}
+
+/** Calls of clients without a certificate. */
+export function insecureHandlers(
+  datacenter: string,
+  caller: ServersCaller,
+  settings: AutoEncryptSettings | undefined,
+): ServerHandlers<InsecureCallName> {
+  return {
+    'AutoEncrypt.Sign': (request, signal) => signClientCertificate({ datacenter, caller, settings }, request, signal),
+    'AutoConfig.InitialConfiguration': () => Promise.reject(new CallError('Auto Config is disabled')),
+  };
+}
+
+function idsOf(links: ACLGrants['Policies']): readonly string[] {
+  return (links ?? []).map(({ ID }) => ID);
+}
+
+/** How this server's log stands. */
+export function raftStats({ lastContactNs, lastTerm, lastIndex }: CommandLog): ServerStats {
+  const age = lastContactNs === neverHeardNs ? 'never' : formatGoDuration(lastContactNs);
+  return { LastContact: lastContactNs === 0 ? '0' : age, LastTerm: lastTerm, LastIndex: lastIndex };
+}

@@ -1,0 +1,166 @@
+/**
+ * The leader's look at members: what gossip says of them becomes rows of the catalog and, for servers, places in the
+ * configuration of consensus.
+ */
+import { type ConsulServer, clientRole } from '../../gossip/index.ts';
+import { type Clock, inTurns, type Logger, pacer, selecting } from '../../interfaces/index.ts';
+import { consulServiceId, type Member, memberStatus, type Node, serfHealthCheckId } from '../../model/index.ts';
+import type { StateStore } from '../../state/index.ts';
+import { isAlive, type LanServers, raftAddress } from '../lan-servers.ts';
+import type { Consensus } from '../log/command-log.ts';
+import { reconciledMember, reconcileMember, type ReconciledMember } from './member-to-catalog.ts';
+
+/** Something gossip said about a member. */
+export interface MemberNews {
+  readonly member: Member;
+  /** It was forgotten: nobody will hear of it again. */
+  readonly isReaped: boolean;
+}
+
+/** Fewer servers than this get along without having their own leader reconciled into the configuration. */
+const selfReconcileServersMin = 3;
+/** Below it, servers of that age are added as voters right away; autopilot promotes those of this one. */
+const autopilotRaftVersion = 3;
+
+export class MemberReconciler {
+  readonly #datacenter: string;
+  readonly #nodeName: string;
+  readonly #store: StateStore;
+  readonly #log: Consensus;
+  readonly #lan: LanServers;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #onServerAdded: () => void;
+
+  constructor(parts: {
+    readonly datacenter: string;
+    readonly nodeName: string;
+    readonly store: StateStore;
+    readonly log: Consensus;
+    readonly lan: LanServers;
+    readonly clock: Clock;
+    readonly logger: Logger;
+    /** A server has come: a dead one may be what it replaces. */
+    readonly onServerAdded: () => void;
+  }) {
+    this.#datacenter = parts.datacenter;
+    this.#nodeName = parts.nodeName;
+    this.#store = parts.store;
+    this.#log = parts.log;
+    this.#lan = parts.lan;
+    this.#clock = parts.clock;
+    this.#logger = parts.logger;
+    this.#onServerAdded = parts.onServerAdded;
+  }
+
+  /**
+   * Every member and, unless they may still come, every node that was one.
+   * @param members says who they are now: some come while the others are looked at.
+   */
+  async all(members: () => readonly Member[], signal: AbortSignal, othersMayCome = false): Promise<void> {
+    const paced = pacer(this.#clock);
+    const all = members();
+    for (const member of all) {
+      if (signal.aborted) return;
+      await this.one({ member, isReaped: false }).catch((error: unknown) =>
+        this.#logger.error('failed to reconcile a member', { member: member.Name, error }),
+      );
+      await paced();
+    }
+    if (othersMayCome) return;
+    const forgotten = await this.#nodesWithout(all);
+    if (forgotten.length === 0) return;
+    const back = namesOf(members());
+    for (const node of forgotten) {
+      if (signal.aborted) return;
+      if (back.has(node.Node.toLowerCase())) continue;
+      await this.#forgotten(node.Node, node.Address).catch((error: unknown) =>
+        this.#logger.error('failed to reconcile a node that gossip forgot', { node: node.Node, error }),
+      );
+    }
+  }
+
+  /** Nodes that were members and are none of these. */
+  async #nodesWithout(members: readonly Member[]): Promise<readonly Node[]> {
+    const known = namesOf(members);
+    const making = this.#store.making('nodes');
+    if (making !== undefined) await inTurns(this.#clock, making);
+    const wasMember = ({ Node }: Node): boolean =>
+      !known.has(Node.toLowerCase()) && this.#store.nodeCheck(Node, serfHealthCheckId) !== undefined;
+    return await inTurns(this.#clock, selecting(this.#store.nodes().result, wasMember));
+  }
+
+  /** @throws CallError when a command fails, as for a name that another live node has. */
+  async one({ member, isReaped }: MemberNews): Promise<void> {
+    const server = this.#lan.serverOf(member);
+    const isClient = member.Tags['role'] === clientRole && member.Tags['dc'] === this.#datacenter;
+    if (!isClient && (server === undefined || server.segment !== '')) return;
+    const { Status } = member;
+    if (isReaped || Status === memberStatus.left) {
+      // Our own departure is for the next leader to note.
+      if (member.Name === this.#nodeName) return;
+      if (server !== undefined) await this.#removeFromRaft(server.id);
+      await this.#write({ name: member.Name, address: member.Addr, id: '', status: 'left' });
+      return;
+    }
+    if (Status !== memberStatus.alive && Status !== memberStatus.failed) return;
+    if (server !== undefined && Status === memberStatus.alive) await this.#joinRaft(server);
+    await this.#write(reconciledMember(member, server));
+  }
+
+  async #write(member: ReconciledMember): Promise<void> {
+    const command = reconcileMember(this.#store, this.#datacenter, member);
+    if (command === undefined) return;
+    // Gossip has said it.
+    this.#logger.debug('reconciling member', { node: member.name, status: member.status });
+    await this.#log.propose(command);
+  }
+
+  /** The catalog still has a node that gossip knows nothing of any more. */
+  async #forgotten(name: string, address: string): Promise<void> {
+    const service = this.#store.nodeService(name, consulServiceId);
+    if (service !== undefined) {
+      const at = raftAddress({ address, port: service.Port });
+      const configured = this.#log.configuration.Servers.find(({ Address }) => Address === at);
+      if (configured !== undefined && this.#lan.at(at) === undefined) await this.#removeFromRaft(configured.ID);
+    }
+    await this.#write({ name, address, id: '', status: 'left' });
+  }
+
+  async #removeFromRaft(id: string): Promise<void> {
+    if (!this.#log.configuration.Servers.some(({ ID }) => ID === id)) return;
+    this.#logger.info('removing a server that is gone', { id });
+    await this.#log.removeServer(id);
+  }
+
+  async #joinRaft(server: ConsulServer): Promise<void> {
+    const others = this.#lan.all.filter((other) => isAlive(other) && other.name !== server.name);
+    if (server.bootstrap && others.some(({ bootstrap }) => bootstrap)) {
+      this.#logger.error('two servers are in bootstrap mode; only one may be. The other is not added', {
+        server: server.name,
+      });
+      return;
+    }
+    const { Servers } = this.#log.configuration;
+    if (server.name === this.#nodeName && Servers.length < selfReconcileServersMin) return;
+    const address = raftAddress(server);
+    const versions = [server, ...others].map(({ raftVersion }) => raftVersion);
+    const isOld = Math.min(...versions) < autopilotRaftVersion;
+    const id = server.raftVersion < autopilotRaftVersion ? address : server.id;
+    for (const { ID, Address } of Servers) {
+      if (Address === address && ID === id) return;
+      if (Address !== address && ID !== id) continue;
+      this.#logger.info('removing a server whose address or id another one has now', { id: ID, address: Address });
+      await this.#log.removeServer(ID);
+    }
+    this.#logger.info('adding a server', { server: server.name, id, address });
+    if (isOld) await this.#log.addVoter(id, address);
+    else await this.#log.addNonvoter(id, address);
+    this.#onServerAdded();
+  }
+}
+
+/** As the catalog compares them. */
+function namesOf(members: readonly Member[]): ReadonlySet<string> {
+  return new Set(members.map(({ Name }) => Name.toLowerCase()));
+}

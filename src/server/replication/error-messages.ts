@@ -1,0 +1,18 @@
+/** Why copying from the primary datacenter fails, in words that say what to mend there or here. Pure. */
+import { refusalText } from '../../rpc/index.ts';
+import type { Primary } from '../primary-datacenter.ts';
+import { unreachableReason } from '../primary-errors.ts';
+
+export function reasonOf(
+  error: unknown,
+  { datacenter, replicationToken }: Pick<Primary, 'datacenter' | 'replicationToken'>,
+): string {
+  const away = unreachableReason(error, datacenter);
+  if (away !== undefined) return away;
+  const text = refusalText(error instanceof Error ? error.message : String(error));
+  if (text === 'ACL not found') return `${datacenter} does not know the token in acl.tokens.replication`;
+  if (text !== 'Permission denied') return text;
+  return replicationToken === ''
+    ? `${datacenter} asks for a token: set acl.tokens.replication`
+    : `the token acl.tokens.replication lacks rights in ${datacenter}: acl = "write", operator = "write"`;
+}

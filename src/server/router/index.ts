@@ -1,3 +1,0 @@
-export { isServersFault } from './retry.ts';
-export { createRouter, type Router, type RouterOptions } from './router.ts';
-export type { RpcLimits } from './rate-limit.ts';

@@ -1,0 +1,168 @@
+/**
+ * Commands as the log has them: one byte that says which, and the request as msgpack. The highest bit of that byte says
+ * that who does not know the command may pass it over; without it a server that cannot read a command must stop,
+ * because from there on its state would not be the others'.
+ */
+import {
+  decodeShape,
+  encodeShape,
+  MsgpackError,
+  MsgpackRangeError,
+  opt,
+  type ReadOptions,
+  record,
+  type Shape,
+  shapes,
+  text,
+} from '../../codec/index.ts';
+import { CallError } from '../../model/index.ts';
+import {
+  aclAuthMethod,
+  aclBindingRule,
+  aclPolicy,
+  aclRole,
+  aclToken,
+  autopilotSetConfig,
+  caLeafRequest,
+  caRequest,
+  configEntryRequest,
+  deregisterRequest,
+  federationStateRequest,
+  intentionRequest,
+  kvsRequest,
+  legacyAclRequest,
+  nodeCoordinate,
+  preparedQueryRequest,
+  registerRequest,
+  sessionRequest,
+  txnRequest,
+} from '../../model/wire/index.ts';
+import { CommandFaultError } from '../command-failure.ts';
+import type { AclCommands } from '../tables/acl.ts';
+import { type Command, type CommandName, commandNumbers, type Commands, type TombstoneRequest } from './command.ts';
+
+const { bool, fullList, index, str } = shapes;
+
+type AclRequest<T extends keyof AclCommands> = AclCommands[T]['request'];
+
+const commandShapes: { readonly [T in CommandName]: Shape<Commands[T]['request']> } = {
+  Register: registerRequest,
+  Deregister: deregisterRequest,
+  KVS: kvsRequest,
+  Session: sessionRequest,
+  LegacyACL: legacyAclRequest,
+  Tombstone: record<TombstoneRequest>({
+    Datacenter: str,
+    Op: text<TombstoneRequest['Op']>(),
+    ReapIndex: index,
+    Token: opt(str),
+  }),
+  Coordinate: fullList(nodeCoordinate),
+  PreparedQuery: preparedQueryRequest,
+  Txn: txnRequest,
+  Autopilot: autopilotSetConfig,
+  ACLBootstrap: record<AclRequest<'ACLBootstrap'>>({ Token: aclToken, ResetIndex: index }),
+  Intention: intentionRequest,
+  ConnectCA: caRequest,
+  ACLTokenSet: record<AclRequest<'ACLTokenSet'>>({
+    Tokens: fullList(aclToken),
+    CAS: opt(bool),
+    AllowMissingLinks: opt(bool),
+    ProhibitUnprivileged: opt(bool),
+    FromReplication: opt(bool),
+  }),
+  ACLTokenDelete: record<AclRequest<'ACLTokenDelete'>>({ TokenIDs: fullList(str) }),
+  ACLPolicySet: record<AclRequest<'ACLPolicySet'>>({ Policies: fullList(aclPolicy) }),
+  ACLPolicyDelete: record<AclRequest<'ACLPolicyDelete'>>({ PolicyIDs: fullList(str) }),
+  ConnectCALeaf: caLeafRequest,
+  ConfigEntry: configEntryRequest,
+  ACLRoleSet: record<AclRequest<'ACLRoleSet'>>({ Roles: fullList(aclRole), AllowMissingLinks: opt(bool) }),
+  ACLRoleDelete: record<AclRequest<'ACLRoleDelete'>>({ RoleIDs: fullList(str) }),
+  ACLBindingRuleSet: record<AclRequest<'ACLBindingRuleSet'>>({ BindingRules: fullList(aclBindingRule) }),
+  ACLBindingRuleDelete: record<AclRequest<'ACLBindingRuleDelete'>>({ BindingRuleIDs: fullList(str) }),
+  ACLAuthMethodSet: record<AclRequest<'ACLAuthMethodSet'>>({ AuthMethods: fullList(aclAuthMethod) }),
+  ACLAuthMethodDelete: record<AclRequest<'ACLAuthMethodDelete'>>({ AuthMethodNames: fullList(str) }),
+  FederationState: federationStateRequest,
+};
+
+/** Who does not know the command may pass it over. */
+const ignorableBit = 0x80;
+const ignorable: ReadonlySet<CommandName> = new Set(['Coordinate', 'ConnectCALeaf']);
+
+const byNumber: ReadonlyMap<number, CommandName> = new Map(
+  (Object.entries(commandNumbers) as [CommandName, number][]).map(([name, number]) => [number, name]),
+);
+
+/**
+ * The largest command, in bytes: half of the largest Raft request, because followers could never receive a larger entry.
+ * KV commands are exempt, because they are split into chunks.
+ */
+const commandBytesMax = 32 * 1024 * 1024;
+
+/** The bytes of the command's entry in the log. */
+export function encodeCommand(command: Command): Uint8Array {
+  const body = encodeShape(commandShapes[command.type] as Shape<Command['request']>, command.request);
+  const bytes = Buffer.allocUnsafe(1 + body.length);
+  bytes[0] = commandNumbers[command.type] | (ignorable.has(command.type) ? ignorableBit : 0);
+  bytes.set(body, 1);
+  return bytes;
+}
+
+/**
+ * Encodes a command and decodes it again with the limits of an RPC request. Every command passes here before it is
+ * proposed, so the log receives only commands that every server can read.
+ * @returns the bytes for the log, and the command as the servers will apply it.
+ * @throws CallError when the command cannot be stored.
+ */
+export function prepareCommand(command: Command): { readonly bytes: Uint8Array; readonly decoded: Command } {
+  try {
+    const bytes = encodeCommand(command);
+    if (bytes.length > commandBytesMax && command.type !== 'KVS') {
+      throw new CallError(
+        `the request cannot be stored: it takes ${bytes.length} bytes, the limit is ${commandBytesMax}`,
+      );
+    }
+    return { bytes, decoded: decodeBody(command.type, bytes) };
+  } catch (error) {
+    if (!(error instanceof MsgpackError)) throw error;
+    throw new CallError(`the request cannot be stored: ${error.message}`, { cause: error });
+  }
+}
+
+function decodeBody(type: CommandName, bytes: Uint8Array, options?: ReadOptions): Command {
+  return { type, request: decodeShape(commandShapes[type] as Shape<unknown>, bytes.subarray(1), options) } as Command;
+}
+
+/** A command that this version cannot apply and may not pass over. */
+export class UnknownCommandError extends Error {
+  constructor(problem: string) {
+    super(
+      `cannot apply an entry of the replicated log: ${problem}. It was written by a newer server, or is damaged; ` +
+        'going on would give answers that differ from those of the other servers. Upgrade this server, or remove its ' +
+        'data directory and let it join again',
+    );
+    this.name = 'UnknownCommandError';
+  }
+}
+
+/**
+ * @returns null for one that is unknown and may be passed over: it takes an index and does nothing.
+ * @throws CommandFaultError for a value outside the range of its field, which no version can apply.
+ * @throws UnknownCommandError for an unknown command or structure, which a newer version may have applied.
+ */
+export function decodeCommand(bytes: Uint8Array): Command | null {
+  const first = bytes[0];
+  if (first === undefined) throw new UnknownCommandError('it is empty');
+  const type = byNumber.get(first & ~ignorableBit);
+  if (type === undefined) {
+    if ((first & ignorableBit) !== 0) return null;
+    throw new UnknownCommandError(`command ${first} is not known here`);
+  }
+  try {
+    return decodeBody(type, bytes, { stored: true });
+  } catch (error) {
+    if (error instanceof MsgpackRangeError) throw new CommandFaultError(type, error);
+    if (!(error instanceof MsgpackError)) throw error;
+    throw new UnknownCommandError(`${type}: ${error.message}`);
+  }
+}

@@ -1,0 +1,106 @@
+/**
+ * A table of rows with one unique key and one index row: intentions, config entries and the like. It is read whole or
+ * by key; whoever watches the table is woken by every write, whoever watches a row by writes of that row.
+ */
+import { frozenList } from '../../lib/index.ts';
+import type { IndexRows } from './index-rows.ts';
+import { OrderedMap } from './ordered-map.ts';
+import type { Transaction } from './transaction.ts';
+
+export class RowTable<T> {
+  readonly #name: string;
+  readonly #rows: IndexRows;
+  readonly #keyOf: (row: T) => string;
+  readonly #byKey = new OrderedMap<T>();
+  readonly #nameOf: ((row: T) => string) | undefined;
+  /** Keys by name. */
+  readonly #named = new Map<string, string>();
+  #list: readonly T[] | undefined;
+
+  /**
+   * @param name of the table and of its index row.
+   * @param keyOf a row's key, as it is compared.
+   * @param nameOf another key that no two rows share, if there is one.
+   */
+  constructor(name: string, rows: IndexRows, keyOf: (row: T) => string, nameOf?: (row: T) => string) {
+    this.#name = name;
+    this.#rows = rows;
+    this.#keyOf = keyOf;
+    this.#nameOf = nameOf;
+  }
+
+  /** All rows in key order; the same array until one changes. */
+  get list(): readonly T[] {
+    return (this.#list ??= frozenList(this.#byKey.values()));
+  }
+
+  /** The same rows for who goes through them in turns with others: costs nothing at this call. */
+  get rowsOfNow(): Iterable<T> {
+    return this.#byKey.valuesOfNow();
+  }
+
+  /** Index of the last write; 1 when there was none. */
+  get index(): number {
+    return Math.max(1, this.#rows.get(this.#name));
+  }
+
+  get(key: string): T | undefined {
+    return this.#byKey.get(key);
+  }
+
+  getByName(name: string): T | undefined {
+    const key = this.#named.get(name);
+    return key === undefined ? undefined : this.#byKey.get(key);
+  }
+
+  /** Rows whose keys begin with `prefix`, in key order. */
+  ofPrefix(prefix: string): readonly T[] {
+    const found: T[] = [];
+    this.#byKey.forPrefix(prefix, (row) => {
+      found.push(row);
+    });
+    return found;
+  }
+
+  /** What to watch for any change of the table. */
+  get watchKey(): string {
+    return `table:${this.#name}`;
+  }
+
+  /** What to watch for changes of one row, there or not. */
+  rowWatchKey(key: string): string {
+    return `table:${this.#name}:${key}`;
+  }
+
+  put(tx: Transaction, row: T): void {
+    const key = this.#keyOf(row);
+    this.#write(tx, key, row);
+  }
+
+  /** Does nothing when there is no such row. */
+  remove(tx: Transaction, key: string): void {
+    if (this.#byKey.has(key)) this.#write(tx, key, undefined);
+  }
+
+  #write(tx: Transaction, key: string, row: T | undefined): void {
+    const before = this.#byKey.get(key);
+    this.#replace(key, row);
+    tx.onRollback(() => this.#replace(key, before));
+    this.#rows.move(tx, this.#name);
+    tx.touch(this.watchKey);
+    tx.touch(this.rowWatchKey(key));
+  }
+
+  #replace(key: string, row: T | undefined): void {
+    if (this.#nameOf !== undefined) {
+      const before = this.#byKey.get(key);
+      // Another row may have got the name since.
+      if (before !== undefined && this.#named.get(this.#nameOf(before)) === key)
+        this.#named.delete(this.#nameOf(before));
+      if (row !== undefined) this.#named.set(this.#nameOf(row), key);
+    }
+    if (row === undefined) this.#byKey.delete(key);
+    else this.#byKey.set(key, row);
+    this.#list = undefined;
+  }
+}

@@ -1,0 +1,153 @@
+/**
+ * Intention: create, update or delete one. Source and destination together are unique; what an update leaves out is
+ * gone, but for the time of creation.
+ */
+import { goZeroTime } from '../../codec/index.ts';
+import { frozenList } from '../../lib/index.ts';
+import {
+  CallError,
+  type Intention,
+  type IntentionEnds,
+  intentionEndsKey,
+  intentionOrderKey,
+  type IntentionRequest,
+  intentionText,
+  wildcard,
+} from '../../model/index.ts';
+import type { Answer } from '../indexed-result.ts';
+import type { IndexRows } from '../storage/index-rows.ts';
+import { OrderedMap } from '../storage/ordered-map.ts';
+import { RowTable } from '../storage/row-table.ts';
+import type { Transaction } from '../storage/transaction.ts';
+import { isUuid } from '../uuid.ts';
+
+type WatchList = string[] | undefined;
+
+/** The intentions, with what can be asked about them. */
+export class IntentionTable {
+  readonly #table: RowTable<Intention>;
+  /** By {@link intentionOrderKey}. */
+  readonly #ordered = new OrderedMap<Intention>();
+  #list: readonly Intention[] | undefined;
+
+  constructor(rows: IndexRows) {
+    this.#table = new RowTable<Intention>('connect-intentions', rows, ({ ID }) => ID.toLowerCase(), intentionEndsKey);
+  }
+
+  /** All of them, the most exact first; the same array until one changes. */
+  list(watch?: WatchList): Answer<readonly Intention[]> {
+    watch?.push(this.#table.watchKey);
+    return { index: this.#table.index, result: (this.#list ??= frozenList(this.#ordered.values())) };
+  }
+
+  /** The one between the same services, if any. */
+  between(ends: IntentionEnds): Intention | undefined {
+    return this.#table.getByName(intentionEndsKey(ends));
+  }
+
+  /** @throws CallError when the id is not a UUID. */
+  get(id: string, watch?: WatchList): Answer<Intention | undefined> {
+    if (!isUuid(id)) throw new CallError('failed intention lookup: index error: UUID must be 36 characters');
+    const key = id.toLowerCase();
+    watch?.push(this.#table.rowWatchKey(key));
+    const found = this.#table.get(key);
+    return { index: found?.ModifyIndex ?? this.#table.index, result: found };
+  }
+
+  /** Those with `namespace/name`, or a wildcard that covers it, at the given end; the most exact first. */
+  match(
+    end: 'source' | 'destination',
+    { Namespace, Name }: { readonly Namespace: string; readonly Name: string },
+    watch?: WatchList,
+  ): Answer<readonly Intention[]> {
+    const { index, result } = this.list(watch);
+    const fits = (own: string, wanted: string): boolean => own === wildcard || own === wanted;
+    const covers =
+      end === 'source'
+        ? (one: Intention) => fits(one.SourceNS, Namespace) && fits(one.SourceName, Name)
+        : (one: Intention) => fits(one.DestinationNS, Namespace) && fits(one.DestinationName, Name);
+    return { index, result: result.filter(covers) };
+  }
+
+  /** A row of a snapshot, as it is. */
+  restore(tx: Transaction, intention: Intention): void {
+    this.#write(tx, intention.ID, intention);
+  }
+
+  apply(tx: Transaction, { Op, Intention: wanted }: IntentionRequest): void {
+    switch (Op) {
+      case 'create':
+      case 'update':
+        return this.#set(tx, wanted);
+      case 'delete':
+        return this.#write(tx, wanted.ID ?? '', undefined);
+      default:
+        throw new CallError(`Invalid Intention operation '${Op as string}'`);
+    }
+  }
+
+  #set(tx: Transaction, wanted: Partial<Intention>): void {
+    if (!wanted.ID) throw new CallError('Missing Intention ID');
+    const intention = {
+      ...emptyIntention,
+      ...wanted,
+      Meta: wanted.Meta ?? {},
+      CreateIndex: tx.index,
+      ModifyIndex: tx.index,
+    };
+    const before = this.get(wanted.ID).result;
+    if (before !== undefined) {
+      intention.CreateIndex = before.CreateIndex;
+      intention.CreatedAt = before.CreatedAt;
+    }
+    const twin = this.between(intention);
+    if (twin !== undefined && twin.ID !== intention.ID) {
+      throw new CallError(`duplicate intention found: ${intentionText(twin)}`);
+    }
+    this.#write(tx, intention.ID, intention);
+  }
+
+  #write(tx: Transaction, id: string, intention: Intention | undefined): void {
+    const before = this.#table.get(id.toLowerCase());
+    if (intention === undefined) this.#table.remove(tx, id.toLowerCase());
+    else this.#table.put(tx, Object.freeze(intention));
+    this.#reorder(before, intention);
+    tx.onRollback(() => this.#reorder(intention, before));
+  }
+
+  #reorder(from: Intention | undefined, to: Intention | undefined): void {
+    if (from !== undefined) this.#ordered.delete(intentionOrderKey(from));
+    if (to !== undefined) this.#ordered.set(intentionOrderKey(to), to);
+    if (from !== to) this.#list = undefined;
+  }
+}
+
+/** What an intention has where the request says nothing. */
+const emptyIntention: Intention = {
+  ID: '',
+  Description: '',
+  SourceNS: '',
+  SourceName: '',
+  DestinationNS: '',
+  DestinationName: '',
+  SourceType: '',
+  Action: '',
+  DefaultAddr: '',
+  DefaultPort: 0,
+  Meta: null,
+  Precedence: 0,
+  CreatedAt: goZeroTime,
+  UpdatedAt: goZeroTime,
+  Hash: new Uint8Array(),
+  CreateIndex: 0,
+  ModifyIndex: 0,
+};
+
+export function applyIntention(
+  { intentions }: { readonly intentions: IntentionTable },
+  tx: Transaction,
+  request: IntentionRequest,
+): null {
+  intentions.apply(tx, request);
+  return null;
+}

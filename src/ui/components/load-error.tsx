@@ -1,0 +1,89 @@
+/** What stands in for data: who refuses and which rule would change it, who does not answer, what is still awaited. */
+import type { ComponentChildren, JSX } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import { token } from '../data/api.ts';
+import type { Live } from '../data/live-query.ts';
+import { settings } from '../settings.ts';
+import { clock } from './live-time.ts';
+
+/** Shorter waits need no words, ms. */
+const patienceMs = 400;
+
+/** What agents answer where there are no tokens. */
+const aclsAreOff = 'ACL support disabled';
+
+function WithoutAcls(): JSX.Element {
+  return (
+    <div class="note">
+      <p>
+        <b>Everybody who reaches this agent may do everything.</b> Tokens begin with this in the configuration of every
+        agent:
+      </p>
+      <pre>{'acl {\n  enabled = true\n  default_policy = "deny"\n}'}</pre>
+      <p>Then, once: portolan acl bootstrap</p>
+    </div>
+  );
+}
+
+/** @param rule of an ACL policy that would allow it */
+export function Denied({ what, rule }: { readonly what: string; readonly rule: string }): JSX.Element {
+  return (
+    <div class="note">
+      <p>
+        <b>{token.value === '' ? `Without a token you cannot ${what}.` : `Your token may not ${what}.`}</b> It needs:
+      </p>
+      <pre>{rule}</pre>
+      <p>
+        <a href={`${settings.contentPath}setting`}>Use another token in this tab</a>
+      </p>
+    </div>
+  );
+}
+
+/** Draws `children` with the data, or says why there is none. Old data stays, dimmed, with the time it is from. */
+export function Loaded<T>(props: {
+  readonly live: Live<T>;
+  readonly what: string;
+  readonly rule: string;
+  readonly children: (data: T) => ComponentChildren;
+}): JSX.Element {
+  const { live, what, rule, children } = props;
+  const { data, refused, lostSince } = live;
+  if (refused !== undefined) {
+    return (
+      <div class="pad above">
+        {refused.isDenied ? (
+          <Denied what={what} rule={rule} />
+        ) : refused.message === aclsAreOff ? (
+          <WithoutAcls />
+        ) : (
+          <p class="note">{refused.message}</p>
+        )}
+      </div>
+    );
+  }
+  if (data === undefined) return lostSince === undefined ? <Awaited /> : <Lost since={lostSince} />;
+  return (
+    <>
+      {lostSince !== undefined && <Lost since={lostSince} />}
+      <div class={lostSince === undefined ? 'whole' : 'whole old'}>{children(data)}</div>
+    </>
+  );
+}
+
+function Lost({ since }: { readonly since: number }): JSX.Element {
+  return (
+    <p class="lost" role="alert">
+      <b>No answer since {clock(since)}.</b> Asking again; what is shown is from then.
+    </p>
+  );
+}
+
+function Awaited(): JSX.Element {
+  const [isLong, setLong] = useState(false);
+  useEffect(() => {
+    const timer = setTimeout(() => setLong(true), patienceMs);
+    return () => clearTimeout(timer);
+  }, []);
+  return <p class="pad above muted">{isLong ? `Asking ${location.host}…` : ''}</p>;
+}

@@ -1,0 +1,77 @@
+/** Signs of a state: a shape, a colour and a word; colours alone would tell some people nothing. */
+import type { ComponentChildren, JSX } from 'preact';
+import type { State } from '../../views/index.ts';
+
+const shapes: Readonly<Record<State, JSX.Element>> = {
+  passing: <circle cx="8" cy="8" r="4.5" />,
+  warning: <path d="M8 1.5 15.5 14.5H.5Z" />,
+  critical: <path d="M8 0 16 8 8 16 0 8Z" />,
+  stopping: (
+    <>
+      <path d="M8 3a5 5 0 0 0 0 10Z" />
+      <circle class="line" cx="8" cy="8" r="5" />
+    </>
+  ),
+  none: <circle class="line" cx="8" cy="8" r="4.5" stroke-dasharray="2.4 2.3" />,
+};
+
+export const tones: Readonly<Record<State, string>> = {
+  passing: 'ok',
+  warning: 'warn',
+  critical: 'crit',
+  stopping: 'off',
+  none: 'off',
+};
+
+export const shapeOf = (state: State): JSX.Element => shapes[state];
+
+export function Mark({ state }: { readonly state: State }): JSX.Element {
+  return (
+    <svg class={`mark ${tones[state]}`} viewBox="0 0 16 16" aria-hidden="true">
+      {shapes[state]}
+    </svg>
+  );
+}
+
+/** A bay in the coast with the mark in its mouth. */
+export function Harbour({ state }: { readonly state: State }): JSX.Element {
+  return (
+    <svg class="harbour" viewBox="0 0 32 32" aria-hidden="true">
+      <path class="bay" d="M18 3.5H16.25A12.5 12.5 0 0 0 16.25 28.5H18Z" />
+      <path class="shore" d="M16.25 3A13 13 0 0 0 16.25 29" />
+      <g class={`mark ${tones[state]}`} transform="translate(8.25 8)">
+        {shapes[state]}
+      </g>
+    </svg>
+  );
+}
+
+const words: Readonly<Record<State, string>> = {
+  passing: 'passing',
+  warning: 'warning',
+  critical: 'critical',
+  stopping: 'stopping',
+  none: 'not registered',
+};
+
+/** Only trouble takes colour. */
+export function Word({ state }: { readonly state: State }): JSX.Element {
+  return state === 'passing' ? <>passing</> : <b class={tones[state]}>{words[state]}</b>;
+}
+
+export function Health(props: {
+  readonly state: State;
+  readonly since?: string;
+  readonly line?: ComponentChildren;
+}): JSX.Element {
+  const { state, since = '', line } = props;
+  return (
+    <>
+      <span class="is">
+        <Word state={state} />
+        {since !== '' && <span class="muted"> {since}</span>}
+      </span>
+      {line !== undefined && line !== '' && <small class={state === 'passing' ? 'calm' : ''}>{line}</small>}
+    </>
+  );
+}

@@ -1,0 +1,60 @@
+import type { RefObject } from 'preact';
+/** Long lists draw only the rows around the view; what is above and below is empty height. */
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+
+/** Rows drawn beyond both ends of the view, so that a quick hand sees no gap, px. */
+const beyondPx = 800;
+/** Shorter lists are drawn whole: the browser's own search finds everything then. */
+const wholeMax = 200;
+
+export interface ListWindow {
+  readonly first: number;
+  /** Exclusive. */
+  readonly last: number;
+  /** Heights of what is not drawn, px. */
+  readonly above: number;
+  readonly below: number;
+  /** For an element at the top of the list. */
+  readonly ref: RefObject<HTMLDivElement | null>;
+}
+
+export function useWindow(heights: readonly number[]): ListWindow {
+  const ref = useRef<HTMLDivElement>(null);
+  const [view, setView] = useState({ top: 0, height: 0 });
+  const tops = useMemo(() => {
+    const sums = [0];
+    for (const height of heights) sums.push(sums.at(-1)! + height);
+    return sums;
+  }, [heights]);
+  const isLong = heights.length > wholeMax;
+  useEffect(() => {
+    if (!isLong) return undefined;
+    const look = (): void => {
+      const start = ref.current?.getBoundingClientRect().top ?? 0;
+      setView({ top: -start, height: innerHeight });
+    };
+    look();
+    addEventListener('scroll', look, { passive: true });
+    addEventListener('resize', look);
+    return () => {
+      removeEventListener('scroll', look);
+      removeEventListener('resize', look);
+    };
+  }, [isLong, heights]);
+  if (!isLong) return { first: 0, last: heights.length, above: 0, below: 0, ref };
+  const first = rowAt(tops, view.top - beyondPx);
+  const last = Math.min(heights.length, rowAt(tops, view.top + view.height + beyondPx) + 1);
+  return { first, last, above: tops[first]!, below: tops.at(-1)! - tops[last]!, ref };
+}
+
+/** The row that covers a height, by halving. */
+function rowAt(tops: readonly number[], px: number): number {
+  let low = 0;
+  let high = tops.length - 2;
+  while (low < high) {
+    const middle = Math.ceil((low + high) / 2);
+    if (tops[middle]! <= px) low = middle;
+    else high = middle - 1;
+  }
+  return Math.max(0, low);
+}

@@ -1,0 +1,56 @@
+/** The last hour of each service of a host, as lanes of states. */
+import type { HealthCheck, TimelineEvent } from '../../model/index.ts';
+import { byTrouble, checksByService, type State, stateOf, worstOf } from '../../views/index.ts';
+
+interface Segment {
+  readonly state: string;
+  readonly from: number;
+  readonly to: number;
+}
+
+export interface Lane {
+  /** Of the service. */
+  readonly id: string;
+  /** Its name, or its container's where several have that name. */
+  readonly label: string;
+  readonly segments: readonly Segment[];
+}
+
+/**
+ * Each service's states one after the other, trouble first. What was before the first event is not shown, since it is not
+ * known.
+ */
+export function lanesOf(events: readonly TimelineEvent[], checks: readonly HealthCheck[]): readonly Lane[] {
+  const lanes = new Map<
+    string,
+    { id: string; name: string; container: string; hasTurned: boolean; segments: Segment[] }
+  >();
+  for (const { kind, serviceId, service, container, at, to: turnedTo } of events) {
+    if (serviceId === '') continue;
+    const lane = lanes.get(serviceId) ?? { id: serviceId, name: service, container, hasTurned: false, segments: [] };
+    lanes.set(serviceId, lane);
+    const open = lane.segments.at(-1);
+    if (open !== undefined) lane.segments[lane.segments.length - 1] = { ...open, to: Math.min(open.to, at) };
+    if (kind === 'turned') lane.hasTurned = true;
+    const state = kind === 'turned' ? (turnedTo ?? '') : (open?.state ?? 'passing');
+    if (kind !== 'gone') lane.segments.push({ state, from: at, to: Number.MAX_SAFE_INTEGER });
+  }
+  const checksOf = checksByService(checks);
+  for (const [id, lane] of lanes) {
+    // A service that came with a state of its own has had it ever since.
+    if (lane.hasTurned) continue;
+    const state = worstOf(checksOf(id).map(({ Status }) => stateOf(Status)));
+    lane.segments = lane.segments.map((segment) => ({ ...segment, state }));
+  }
+  const named = new Map<string, number>();
+  for (const { name } of lanes.values()) named.set(name, (named.get(name) ?? 0) + 1);
+  const lastOf = ({ segments }: Lane): State => stateOf(segments.at(-1)?.state ?? '');
+  return [...lanes.values()]
+    .filter(({ segments }) => segments.length > 0)
+    .map(({ id, name, container, segments }) => ({
+      id,
+      label: named.get(name) === 1 ? name : container || id,
+      segments,
+    }))
+    .sort((a, b) => byTrouble(lastOf(a), lastOf(b)));
+}

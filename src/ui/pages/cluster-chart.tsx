@@ -1,0 +1,151 @@
+/** The whole cluster as one coast: a point a service, as high as it has instances; who is in trouble is named. */
+import type { JSX } from 'preact';
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { byTrouble } from '../../views/index.ts';
+import { shapeOf, tones } from '../components/status-icon.tsx';
+import type { ServiceLine } from '../data/service-row.ts';
+import { go, to } from '../router.ts';
+
+const height = 164;
+/** Where the coast meets the letters below, px. */
+const floor = height - 16;
+/** A point narrower than this is nothing to see: services share one then, px. */
+const pointPx = 3;
+/** Names that still can be told apart. */
+const namesMax = 12;
+const nameGapPx = 18;
+/** Points in trouble that are drawn; more would be a line. */
+const marksMax = 500;
+
+export function Profile({ services }: { readonly services: readonly ServiceLine[] }): JSX.Element {
+  const frame = useRef<HTMLDivElement>(null);
+  const [width, setWidth] = useState(0);
+  useEffect(() => {
+    const observer = new ResizeObserver(([entry]) => setWidth(Math.round(entry?.contentRect.width ?? 0)));
+    observer.observe(frame.current!);
+    return () => observer.disconnect();
+  }, []);
+  const byName = useMemo(() => [...services].sort((a, b) => (a.name < b.name ? -1 : 1)), [services]);
+  return (
+    <div ref={frame} class="profile-frame">
+      {width > 0 && <Drawing services={byName} width={width} />}
+    </div>
+  );
+}
+
+function Drawing({
+  services,
+  width,
+}: {
+  readonly services: readonly ServiceLine[];
+  readonly width: number;
+}): JSX.Element {
+  const group = Math.ceil((pointPx * services.length) / width);
+  const step = (width * group) / services.length;
+  const top = ({ instances }: ServiceLine): number => floor - 2 - Math.min(60, 10 * Math.log2(Math.max(1, instances)));
+  const points = Array.from({ length: Math.ceil(services.length / group) }, (_, index): readonly [number, number] => [
+    (index + 0.5) * step,
+    Math.min(...services.slice(index * group, (index + 1) * group).map(top)),
+  ]);
+  const line = coastline(points, width);
+  const trouble = services
+    .map((service, index) => ({ service, index }))
+    .filter(({ service }) => service.state !== 'passing')
+    .sort((a, b) => byTrouble(a.service.state, b.service.state));
+  const named = spread(trouble, services.length).sort((a, b) => a.index - b.index);
+  let taken = -nameGapPx;
+  return (
+    <svg
+      class="profile"
+      viewBox={`0 0 ${width} ${height}`}
+      height={height}
+      role="group"
+      aria-label="All services by name; those in trouble are named"
+    >
+      <path class="ground" d={`${line}V${height}H0Z`} />
+      <path class="shoreline" d={line} />
+      {letters(services, width).map(({ letter, x }) => (
+        <text key={letter} class="letter" x={x} y={height - 4}>
+          {letter}
+        </text>
+      ))}
+      {trouble.slice(0, marksMax).map(({ service, index }) => {
+        const [x, y] = points[Math.floor(index / group)]!;
+        return <circle key={service.name} class={tones[service.state]} cx={x} cy={y} r={2} fill="currentColor" />;
+      })}
+      {named.map(({ service, index }) => {
+        const [x, y] = points[Math.floor(index / group)]!;
+        const left = Math.max(x, taken + nameGapPx);
+        taken = left;
+        const isLate = left > width - 110;
+        const target = to('services', service.name);
+        return (
+          <a
+            key={service.name}
+            href={target}
+            class={tones[service.state]}
+            onClick={(event) => {
+              event.preventDefault();
+              go(target);
+            }}
+          >
+            <path class="rhumb" d={`M${x.toFixed(1)} ${(y - 9).toFixed(1)}L${left.toFixed(1)} 76`} fill="none" />
+            <g transform={`translate(${(x - 6).toFixed(1)} ${(y - 13).toFixed(1)}) scale(.75)`} fill="currentColor">
+              {shapeOf(service.state)}
+            </g>
+            <text
+              transform={`translate(${left.toFixed(1)} 72) rotate(${isLate ? 50 : -50})`}
+              text-anchor={isLate ? 'end' : undefined}
+            >
+              {service.name.length > 18 ? `${service.name.slice(0, 17)}…` : service.name}
+            </text>
+          </a>
+        );
+      })}
+      {trouble.length > namesMax && (
+        <text class="letter" x={width - 90} y={14}>
+          and {trouble.length - namesMax} more
+        </text>
+      )}
+    </svg>
+  );
+}
+
+/** The first in trouble with room around them, so that names stand along the whole coast; then whoever is next. */
+function spread<T extends { readonly index: number }>(trouble: readonly T[], all: number): T[] {
+  const chosen: T[] = [];
+  for (const gap of [all / (2 * namesMax), 0]) {
+    for (const each of trouble) {
+      if (chosen.length === namesMax) return chosen;
+      if (chosen.includes(each)) continue;
+      if (chosen.every(({ index }) => Math.abs(index - each.index) >= gap)) chosen.push(each);
+    }
+  }
+  return chosen;
+}
+
+/** Half-way between two points the curve has the slope of the line between them: a coast, no saw. */
+function coastline(points: readonly (readonly [number, number])[], width: number): string {
+  const curves = points.map(([x, y], index) => {
+    const [nextX, nextY] = points[index + 1] ?? [width, y];
+    return `Q${x.toFixed(1)} ${y.toFixed(1)} ${((x + nextX) / 2).toFixed(1)} ${((y + nextY) / 2).toFixed(1)}`;
+  });
+  return `M0 ${points[0]![1].toFixed(1)}${curves.join('')}H${width}`;
+}
+
+/** First letters where there is room for them. */
+function letters(services: readonly ServiceLine[], width: number): readonly { letter: string; x: number }[] {
+  const found: { letter: string; x: number }[] = [];
+  const seen = new Set<string>();
+  let free = 4;
+  for (const [index, { name }] of services.entries()) {
+    const letter = name.slice(0, 1).toLowerCase();
+    const x = ((index + 0.5) / services.length) * width;
+    if (seen.has(letter)) continue;
+    seen.add(letter);
+    if (x < free) continue;
+    found.push({ letter, x: Math.round(x) });
+    free = x + 14;
+  }
+  return found;
+}

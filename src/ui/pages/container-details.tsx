@@ -1,0 +1,219 @@
+/** One line of the host's coast: what is the matter, what to copy, and for each value the reason and what changes it. */
+import type { JSX } from 'preact';
+import type { TimelineEvent } from '../../model/index.ts';
+import type { Decision } from '../../registrator/index.ts';
+import { applyLine, capital, happened, type HostLine, hostPort, justBefore, snippetOf } from '../../views/index.ts';
+import { Copy } from '../components/copy-button.tsx';
+import { age, clock } from '../components/live-time.ts';
+import { Mark, Word } from '../components/status-icon.tsx';
+import { to } from '../router.ts';
+import { settings } from '../settings.ts';
+import { Reach } from './query-examples.tsx';
+
+export function Explain(props: {
+  readonly line: HostLine;
+  readonly node: string;
+  readonly events: readonly TimelineEvent[];
+}): JSX.Element {
+  const { line, node, events } = props;
+  const back = <Back node={node} />;
+  if (line.skipped !== undefined) return <NotRegistered line={line} back={back} />;
+  const name = line.service?.name ?? line.own!.Service;
+  return (
+    <>
+      <div>
+        {back}
+        <h2 class="sea-name">{name}</h2>
+        <p>
+          <Mark state={line.state} /> <Word state={line.state} />{' '}
+          {line.since !== undefined && (
+            <span class="muted">
+              since {clock(line.since)}, {age(line.since)}
+            </span>
+          )}
+        </p>
+      </div>
+      {line.checks.map((check) => (
+        <section key={check.CheckID}>
+          <h3>{line.checks.length === 1 ? 'The check says' : `${check.Name} says`}</h3>
+          <pre class={check.Status === 'critical' ? 'quote' : 'quote calm'}>{check.Output.trim() || 'nothing'}</pre>
+        </section>
+      ))}
+      {line.checks.length === 0 && (
+        <section>
+          <h3>No check</h3>
+          <p>
+            It counts as passing for as long as it is registered. {line.container ? 'A label' : 'Its definition'} gives
+            it one:
+          </p>
+          <div class="snip">
+            <Copy
+              text={
+                line.container
+                  ? 'SERVICE_CHECK_HTTP: /health'
+                  : `"check": { "http": "http://${hostPort('127.0.0.1', line.own!.Port)}/health", "interval": "10s" }`
+              }
+            />
+          </div>
+        </section>
+      )}
+      <JustBefore line={line} events={events} node={node} />
+      <section>
+        <h3>Ask for it</h3>
+        <Reach name={name} />
+        <p class="muted">
+          <a href={to('services', name)}>All instances of {name}</a>
+          {line.state === 'critical' && '. This one is left out of the answers while it is critical.'}
+        </p>
+      </section>
+      {line.service !== undefined && (
+        <section>
+          <h3>Why it is registered like this; open a line to change it</h3>
+          <div class="why">
+            {line.service.decisions.map((decision) => (
+              <Reason key={decision.what} decision={decision} line={line} />
+            ))}
+          </div>
+        </section>
+      )}
+      <Notes line={line} />
+    </>
+  );
+}
+
+const Back = ({ node }: { readonly node: string }): JSX.Element => (
+  <p class="back">
+    <a href={to('nodes', node)}>All containers of {node}</a>
+  </p>
+);
+
+/** For addresses that somebody kept, and what the timeline tells of. @param props.reason why it is left out on purpose */
+export function NotHere(props: {
+  readonly name: string;
+  readonly node: string;
+  readonly reason: string | undefined;
+}): JSX.Element {
+  const { name, node, reason } = props;
+  return (
+    <div>
+      <Back node={node} />
+      <h2 class="sea-name">{name.replace(/^=/, '')}</h2>
+      <p>{reason === undefined ? 'It does not run here.' : `Left out on purpose: ${reason}.`}</p>
+      <p class="muted">
+        <a href={to('nodes', node, 'timeline')}>What happened on {node}</a>
+      </p>
+    </div>
+  );
+}
+
+function Reason({ decision, line }: { readonly decision: Decision; readonly line: HostLine }): JSX.Element {
+  const { what, value, because, set } = decision;
+  return (
+    <details>
+      <summary>
+        <span class="k">{what.replace(/^check .*/, 'check')}</span>
+        <span class="v">{value || 'none'}</span>
+        <span class="c" />
+        <span class="b">{because}</span>
+      </summary>
+      <div class="snip">
+        {set.length === 0 && 'Nothing changes this one.'}
+        {set.map((setting) => (
+          <div key={setting.name + (setting.effect ?? '')}>
+            {setting.effect !== undefined && <p class="muted">{capital(setting.effect)}:</p>}
+            <Copy text={snippetOf(setting, line.container!)} />
+          </div>
+        ))}
+      </div>
+    </details>
+  );
+}
+
+function NotRegistered({ line, back }: { readonly line: HostLine; readonly back: JSX.Element }): JSX.Element {
+  const container = line.container!;
+  const { reason, hint, set } = line.skipped!;
+  const apply = applyLine(container);
+  return (
+    <>
+      <div>
+        {back}
+        <h2>{container.name}</h2>
+        <p>
+          <Mark state="none" /> <b>not registered</b>{' '}
+          {line.since !== undefined && <span class="muted">since it started at {clock(line.since)}</span>}
+        </p>
+      </div>
+      <section>
+        <h3>Why</h3>
+        <p>
+          {line.port === '' ? '' : `Port ${line.port}: `}
+          {line.port === '' ? capital(reason) : reason}.
+        </p>
+      </section>
+      {set.length === 0 && (
+        <section>
+          <h3>To change it</h3>
+          <p>{capital(hint)}.</p>
+        </section>
+      )}
+      {set.map((setting, index) => (
+        <section key={setting.name + index}>
+          <h3>{setting.effect === undefined ? 'To change it' : `This ${setting.effect}`}</h3>
+          <div class="snip">
+            <Copy text={snippetOf(setting, container)} />
+          </div>
+        </section>
+      ))}
+      {apply !== undefined && set.length > 0 && (
+        <section>
+          <h3>Then</h3>
+          <p>
+            <Copy text={apply} />
+          </p>
+        </section>
+      )}
+      <Notes line={line} />
+    </>
+  );
+}
+
+function Notes({ line }: { readonly line: HostLine }): JSX.Element | null {
+  const notes = line.container?.notes ?? [];
+  if (notes.length === 0) return null;
+  return (
+    <section>
+      <h3>Worth a look</h3>
+      <ul class="lines">
+        {notes.map((note) => (
+          <li key={note}>{capital(note)}</li>
+        ))}
+      </ul>
+    </section>
+  );
+}
+
+/** Changes on this host shortly before the check turned, nearest first. It says "earlier", never "because". */
+function JustBefore(props: {
+  readonly line: HostLine;
+  readonly events: readonly TimelineEvent[];
+  readonly node: string;
+}): JSX.Element | null {
+  const { line, events, node } = props;
+  const before = line.state === 'passing' ? [] : justBefore(line.service?.id ?? line.own?.ID ?? '', events);
+  if (before.length === 0) return null;
+  return (
+    <section>
+      <h3>Just before</h3>
+      {before.map(({ event, seconds }) => (
+        <p key={event.index}>
+          {event.container || event.service} {happened(event)} {seconds} s earlier.
+        </p>
+      ))}
+      <p>
+        <a href={`${settings.contentPath}${settings.datacenter}/nodes/${encodeURIComponent(node)}/timeline`}>
+          Timeline
+        </a>
+      </p>
+    </section>
+  );
+}

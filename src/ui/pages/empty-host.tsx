@@ -1,0 +1,105 @@
+/** The host's page before its first service: what to type, and what will then stand here. */
+import type { JSX } from 'preact';
+import { Copy } from '../components/copy-button.tsx';
+import { Coast, Row } from '../components/split-table.tsx';
+import { Harbour } from '../components/status-icon.tsx';
+
+const compose = `services:
+  hello:
+    image: nginx
+    ports: ["8080:80"]
+    labels:
+      SERVICE_NAME: hello
+      SERVICE_CHECK_HTTP: /`;
+
+export function FirstStart({ title, address }: { readonly title: JSX.Element; readonly address: string }): JSX.Element {
+  return (
+    <div class="list">
+      {title}
+      <Coast
+        kind="host"
+        label="Containers and their services"
+        head={[
+          { place: 'land', children: 'Container' },
+          { place: 'port', children: 'Port' },
+          { place: 'name', children: 'Service' },
+          { place: 'addr', children: 'Address' },
+          { place: 'health', children: 'Health' },
+        ]}
+      >
+        <Row
+          cells={[
+            { place: 'land' },
+            { place: 'port' },
+            {
+              place: 'name wide last',
+              children: (
+                <div class="first">
+                  <div>
+                    <p class="label">Type this in a shell</p>
+                    <div class="snip">
+                      <Copy text="docker run -d --name hello -p 8080:80 nginx" />
+                    </div>
+                  </div>
+                  <div>
+                    <p class="label">or add it to a compose file, with a name and a check of your own</p>
+                    <div class="snip">
+                      <Copy text={compose} />
+                    </div>
+                  </div>
+                  <p class="label">Then a line like this appears within a second, with its reasons:</p>
+                </div>
+              ),
+            },
+          ]}
+        />
+        <div class="ghost">
+          <Row
+            cells={[
+              {
+                place: 'land',
+                children: (
+                  <>
+                    <b>hello</b>
+                    <small>
+                      <span class="again">, </span>the container
+                    </small>
+                  </>
+                ),
+              },
+              { place: 'port', children: '80' },
+              {
+                place: 'name',
+                children: (
+                  <>
+                    <Harbour state="passing" />
+                    <b>nginx</b>
+                    <small>named after the image</small>
+                  </>
+                ),
+              },
+              {
+                place: 'addr',
+                children: (
+                  <>
+                    <code>{address}:8080</code>
+                    <small>published on this host</small>
+                  </>
+                ),
+              },
+              {
+                place: 'health',
+                children: (
+                  <>
+                    <span class="is">passing</span>
+                    <small>until a check says otherwise</small>
+                  </>
+                ),
+              },
+            ]}
+          />
+        </div>
+      </Coast>
+    </div>
+  );
+}

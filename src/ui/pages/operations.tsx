@@ -1,0 +1,191 @@
+/** Who is a server, who leads, what may fail; and the way to all that is set for the whole datacenter. */
+import type { JSX } from 'preact';
+import type { DatacenterView } from '../../http/index.ts';
+import { count, datacenterLines, datacentersInWords } from '../../views/index.ts';
+import { clock, now } from '../components/live-time.ts';
+import { Loaded } from '../components/load-error.tsx';
+import { Coast, Row } from '../components/split-table.tsx';
+import { Harbour, Health } from '../components/status-icon.tsx';
+import { type Live, useLive } from '../data/live-query.ts';
+import { datacenter, to } from '../router.ts';
+import { settings } from '../settings.ts';
+import { kinds } from './record-kinds.tsx';
+
+/** Of `/v1/operator/autopilot/health`. */
+interface Autopilot {
+  readonly Healthy: boolean;
+  readonly FailureTolerance: number;
+  readonly Servers: readonly {
+    readonly ID: string;
+    readonly Name: string;
+    readonly Address: string;
+    readonly Leader: boolean;
+    readonly Voter: boolean;
+    readonly Healthy: boolean;
+    readonly LastContact: string;
+    readonly LastIndex: number;
+    readonly StableSince: string;
+  }[];
+}
+
+export function OperatePage(): JSX.Element {
+  const dc = encodeURIComponent(datacenter.value);
+  const health = useLive<Autopilot>(`/v1/operator/autopilot/health?dc=${dc}`, parseHealth);
+  // An unhealthy cluster is told with status 429.
+  const live: Live<Autopilot> =
+    health.refused?.status === 429 ? { data: JSON.parse(health.refused.message) as Autopilot } : health;
+  return (
+    <>
+      <Loaded live={live} what="see the servers" rule='operator = "read"'>
+        {(data) => <Servers health={data} />}
+      </Loaded>
+      <Datacenters />
+      <div class="pad above">
+        <table class="plain">
+          <tbody>
+            {Object.entries(kinds).map(([path, { title, about }]) => (
+              <tr key={path}>
+                <td>
+                  <a href={to(...path.split('/'))}>{title}</a>
+                </td>
+                <td>{about}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+    </>
+  );
+}
+
+/** Where there are others. */
+function Datacenters(): JSX.Element | null {
+  const { data } = useLive<readonly DatacenterView[]>('/v1/internal/ui/datacenters');
+  if (data === undefined || data.length < 2) return null;
+  const lines = datacenterLines(data, now.value);
+  return (
+    <>
+      <div class="title">
+        <h2>Datacenters</h2>
+        <p class="say">{datacentersInWords(data)}</p>
+      </div>
+      <Coast
+        kind="nodes short"
+        label="Datacenters"
+        head={[
+          { place: 'land', children: 'Datacenter' },
+          { place: 'port', children: 'Servers' },
+          { place: 'name', children: 'Leader' },
+          { place: 'addr', children: 'Policies and settings' },
+          { place: 'health last', children: 'Health' },
+        ]}
+      >
+        {lines.map(({ name, state, servers, leader, copy, why }) => (
+          <Row
+            key={name}
+            cells={[
+              {
+                place: 'land',
+                children: <a href={`${settings.contentPath}${encodeURIComponent(name)}/operate`}>{name}</a>,
+              },
+              { place: 'port', children: servers },
+              {
+                place: 'name',
+                children: (
+                  <>
+                    <Harbour state={state} />
+                    {leader}
+                  </>
+                ),
+              },
+              { place: 'addr', children: copy },
+              { place: 'health last', children: <Health state={state} line={why} /> },
+            ]}
+          />
+        ))}
+      </Coast>
+    </>
+  );
+}
+
+const parseHealth = (text: string): unknown => JSON.parse(text);
+
+function Servers({ health }: { readonly health: Autopilot }): JSX.Element {
+  const { Servers: servers, FailureTolerance: tolerance } = health;
+  const leader = servers.find(({ Leader }) => Leader);
+  const newest = Math.max(...servers.map(({ LastIndex }) => LastIndex));
+  const sick = servers.filter(({ Healthy }) => !Healthy);
+  return (
+    <>
+      <div class="title">
+        <h1>Operate {datacenter.value}</h1>
+        <p class="say">
+          {servers.length === 1 ? 'One server' : `${servers.length} servers`}
+          {leader === undefined ? <b class="crit">, nobody leads</b> : `, ${leader.Name} leads`}.{' '}
+          {sick.length > 0 && (
+            <b class="crit">
+              {sick.map(({ Name }) => Name).join(', ')} {sick.length === 1 ? 'is' : 'are'} not well.{' '}
+            </b>
+          )}
+          <b>
+            {tolerance === 0
+              ? servers.length === 1
+                ? 'Without it nothing can be written.'
+                : 'None may fail.'
+              : `${tolerance === 1 ? 'One' : tolerance} may fail`}
+          </b>
+          {tolerance > 0 && ' without loss.'}
+        </p>
+      </div>
+      <Coast
+        kind="nodes short"
+        label="Servers"
+        head={[
+          { place: 'land', children: 'Server' },
+          { place: 'port', children: 'Votes' },
+          { place: 'name', children: 'Part' },
+          { place: 'addr', children: 'Log' },
+          { place: 'health last', children: 'Health' },
+        ]}
+      >
+        {servers.map((server) => (
+          <Row
+            key={server.ID}
+            cells={[
+              {
+                place: 'land',
+                children: (
+                  <>
+                    <b>{server.Name}</b>
+                    <small>
+                      <span class="again">, </span>
+                      {server.Address}
+                    </small>
+                  </>
+                ),
+              },
+              { place: 'port', children: server.Voter ? 1 : 0 },
+              {
+                place: 'name',
+                children: (
+                  <>
+                    <Harbour state={server.Healthy ? 'passing' : 'critical'} />
+                    {server.Leader ? 'leads' : server.Voter ? `follows, heard ${server.LastContact} ago` : 'catches up'}
+                    <small>stable since {clock(Date.parse(server.StableSince))}</small>
+                  </>
+                ),
+              },
+              {
+                place: 'addr',
+                children: `entry ${server.LastIndex.toLocaleString('en')}${
+                  server.LastIndex < newest ? `, ${count(newest - server.LastIndex, 'entry', 'entries')} behind` : ''
+                }`,
+              },
+              { place: 'health last', children: <Health state={server.Healthy ? 'passing' : 'critical'} /> },
+            ]}
+          />
+        ))}
+      </Coast>
+    </>
+  );
+}

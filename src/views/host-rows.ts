@@ -1,0 +1,160 @@
+/**
+ * The coast of this host: a line for each port of a container that became a service or should have, and one for each
+ * service that came over the API. Trouble first, then the newest. Pure: what the agent answers in, lines out.
+ */
+import type { HealthCheck, NodeService, TimelineEvent } from '../model/index.ts';
+import type { ContainerExplanation, ServiceExplanation, Skipped } from '../registrator/index.ts';
+import { count, portText, some } from './format.ts';
+import { byTrouble, type State, stateOf, worstOf } from './health-states.ts';
+
+export interface HostLine {
+  /** Of the address of its page: container and port, or the service. */
+  readonly key: string;
+  readonly container?: ContainerExplanation;
+  /** First line of its container. */
+  readonly isFirst: boolean;
+  /** `80`; "" without. */
+  readonly port: string;
+  readonly service?: ServiceExplanation;
+  /** Registered over the API or from a file. */
+  readonly own?: NodeService;
+  readonly skipped?: Skipped;
+  readonly checks: readonly HealthCheck[];
+  readonly state: State;
+  /** Wall time of the last turn, ms; undefined when it is not known. */
+  readonly since: number | undefined;
+}
+
+export interface HostView {
+  readonly lines: readonly HostLine[];
+  /** Left out because somebody wants it so. */
+  readonly meant: readonly { readonly name: string; readonly reason: string }[];
+  /** Containers that do not run. */
+  readonly ended: number;
+}
+
+/** The checks of each service by its ID; a host may have thousands. */
+export function checksByService(checks: readonly HealthCheck[]): (serviceId: string) => readonly HealthCheck[] {
+  const known = new Map<string, HealthCheck[]>();
+  for (const check of checks) {
+    const found = known.get(check.ServiceID);
+    if (found === undefined) known.set(check.ServiceID, [check]);
+    else found.push(check);
+  }
+  return (serviceId) => known.get(serviceId) ?? [];
+}
+
+export function hostView(parts: {
+  readonly containers: readonly ContainerExplanation[];
+  readonly services: readonly NodeService[];
+  readonly checks: readonly HealthCheck[];
+  readonly events: readonly TimelineEvent[];
+  /** That of services without one of their own; "" while it is not known. */
+  readonly nodeAddress?: string;
+}): HostView {
+  const { containers, services, events, nodeAddress = '' } = parts;
+  const checksOf = checksByService(parts.checks);
+  const turned = new Map<string, number>();
+  for (const { kind, serviceId, at } of events)
+    if (kind === 'turned' || kind === 'registered') turned.set(serviceId, at);
+  const lines: HostLine[] = [];
+  const meant: { name: string; reason: string }[] = [];
+  let ended = 0;
+  const known = new Set<string>();
+  const byContainer = containers.map((container) => {
+    const own: HostLine[] = [];
+    const startedMs = Date.parse(container.startedAt) || undefined;
+    for (const service of container.services) {
+      known.add(service.id);
+      const found = checksOf(service.id);
+      const port = portText(service.containerPort);
+      own.push({
+        key: own.length === 0 ? container.name : `${container.name}/${port}`,
+        container,
+        isFirst: own.length === 0,
+        port,
+        service,
+        checks: found,
+        state: worstOf(found.map(({ Status }) => stateOf(Status))),
+        since: turned.get(service.id) ?? startedMs,
+      });
+    }
+    const missed = container.skipped.filter((each) => !each.meant);
+    for (const skipped of missed) {
+      const port = skipped.port.replace(/\/tcp$/, '');
+      own.push({
+        key: own.length === 0 ? container.name : `${container.name}/${port}`,
+        container,
+        isFirst: own.length === 0,
+        port,
+        skipped,
+        checks: [],
+        state: 'none',
+        since: startedMs,
+      });
+    }
+    if (own.length === 0) {
+      if (container.startedAt === '') ended++;
+      else meant.push({ name: container.name, reason: container.skipped[0]?.reason ?? '' });
+    }
+    return { own, startedMs: startedMs ?? 0 };
+  });
+  const alone = services
+    .filter(({ ID, Kind }) => !known.has(ID) && !Kind)
+    .map((service): { own: HostLine[]; startedMs: number } => {
+      const own = { ...service, Address: service.Address || nodeAddress };
+      const found = checksOf(own.ID);
+      const state = worstOf(found.map(({ Status }) => stateOf(Status)));
+      const since = turned.get(own.ID);
+      const port = portText(String(own.Port));
+      return {
+        own: [{ key: `=${own.ID}`, isFirst: true, port, own, checks: found, state, since }],
+        startedMs: since ?? 0,
+      };
+    });
+  const groups = [...byContainer, ...alone].filter(({ own }) => own.length > 0);
+  // The ports of a container stay together, where its worst one belongs.
+  const sorted = groups
+    .map((group) => ({ ...group, worst: worstOf(group.own.map(({ state }) => state)) }))
+    .sort((a, b) => byTrouble(a.worst, b.worst) || b.startedMs - a.startedMs);
+  for (const { own } of sorted) lines.push(...own);
+  return { lines, meant, ended };
+}
+
+/** What a check says, in a few words. */
+export function gist({ Output: output, Type: type }: Pick<HealthCheck, 'Output' | 'Type'>): string {
+  const http = /^HTTP \w+ \S+: (\d{3} [^\n]*?)(?: Output:|\n|$)/.exec(output)?.[1];
+  if (http !== undefined) return http;
+  if (/^TCP connect \S+: Success/.test(output)) return 'port answers';
+  const first = output.split('\n').find((line) => line.trim() !== '');
+  return first ?? (type === '' ? '' : `${type} check`);
+}
+
+export function countStates({
+  lines,
+}: HostView): Readonly<Record<'critical' | 'warning' | 'none' | 'passing', number>> {
+  const of = (state: State): number => lines.filter((line) => line.state === state).length;
+  return { critical: of('critical'), warning: of('warning'), none: of('none'), passing: of('passing') };
+}
+
+/** What is the matter on this host, in one sentence. */
+export function sentenceOf(view: HostView, isRegistering: boolean): string {
+  const { critical, warning, none, passing } = countStates(view);
+  if (critical + warning + none + passing === 0) {
+    return isRegistering ? 'No container publishes a port yet.' : 'No service is registered here yet.';
+  }
+  const trouble = [
+    ...(critical > 0 ? [`${count(critical, 'service')} ${critical === 1 ? 'is' : 'are'} critical`] : []),
+    ...(warning > 0
+      ? [
+          critical > 0
+            ? `${warning} in warning`
+            : `${count(warning, 'service')} ${warning === 1 ? 'is' : 'are'} in warning`,
+        ]
+      : []),
+    ...(none > 0 ? [`${count(none, 'port')} ${none === 1 ? 'is' : 'are'} not registered`] : []),
+  ];
+  if (trouble.length === 0) return passing === 1 ? 'Its one service passes.' : `All ${passing} services pass.`;
+  const rest = passing === 0 ? '' : ` The other ${passing === 1 ? 'one passes' : `${passing} pass`}.`;
+  return `${some(trouble)}.${rest}`;
+}

@@ -1,0 +1,149 @@
+import { request } from 'node:http';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import type { TestAgent } from '../../helpers/agents/test-agent.ts';
+import { startAclAgent } from '../support/acl-agent.ts';
+import { createToken, managementToken } from '../support/acl.ts';
+
+const otherNodeId = '0000000a-0000-4000-8000-000000000000';
+const ttl = { TTL: '10h', Status: 'passing' };
+const proxyOf = (name: string) => ({ Kind: 'connect-proxy', Port: 1, Proxy: { DestinationServiceName: name } });
+
+let agent: TestAgent;
+/** May write the services `web*` and the nodes `mine` and `EXT`. */
+let web: string;
+
+async function manage(path: string, body?: unknown): Promise<void> {
+  const { status, text } = await agent.put(path, body, managementToken);
+  expect(status, text).toBe(200);
+}
+
+const readState = async (): Promise<string[]> => {
+  const paths = ['/v1/internal/ui/nodes', '/v1/agent/services', '/v1/agent/checks', '/v1/session/list'];
+  return await Promise.all(paths.map(async (path) => (await agent.get(path, managementToken)).text));
+};
+
+beforeAll(async () => {
+  agent = await startAclAgent('agent');
+  const rules = ['service_prefix "web"', 'node "mine"', 'node "EXT"', 'session "EXT"'];
+  web = (await createToken(agent, rules.map((rule) => `${rule} { policy = "write" }`).join('\n'))).secret;
+  const services = [
+    { Name: 'web', Check: { CheckID: 'web-check', ...ttl } },
+    { Name: 'db', Check: { CheckID: 'db-check', ...ttl } },
+    { ID: 'zz-sidecar-proxy', Name: 'db' },
+    { Name: 'web2', Connect: { SidecarService: { Name: 'db-proxy', Check: ttl } } },
+  ];
+  for (const service of services) await manage('/v1/agent/service/register', service);
+  await manage('/v1/agent/check/register', { Name: 'disk', ...ttl });
+  const node = { Node: 'ext', ID: otherNodeId, Address: '192.0.2.1' };
+  for (const name of ['web', 'db']) {
+    const Check = { CheckID: `${name}-check`, ServiceID: name };
+    await manage('/v1/catalog/register', { ...node, Service: { Service: name }, Check });
+  }
+  await manage('/v1/catalog/register', { ...node, Check: { CheckID: 'disk', ServiceName: 'web' } });
+});
+afterAll(() => agent?.close());
+
+const service = (body: object) => ['/v1/agent/service/register', { Name: 'web', ...body }] as const;
+const sidecar = (body: object, ID = 'web') => service({ ID, Connect: { SidecarService: { Check: ttl, ...body } } });
+const check = (body: object) => ['/v1/agent/check/register', { Name: 'c', ServiceID: 'web', ...body }] as const;
+const catalog = (body: object) => ['/v1/catalog/register', { Node: 'ext', SkipNodeUpdate: true, ...body }] as const;
+const txn = (...ops: object[]) => ['/v1/txn', ops] as const;
+const txnCheck = (Verb: string, body: object) => ({ Check: { Verb, Check: { Node: 'ext', ...body } } });
+
+describe('a token for one service is denied, and nothing changes', () => {
+  test.each<[string, string, unknown]>([
+    ['a proxy for another service', ...service(proxyOf('db'))],
+    ['a sidecar for another service', ...sidecar({ Proxy: { DestinationServiceName: 'db' } })],
+    ['a sidecar for another instance', ...sidecar({ Proxy: { DestinationServiceID: 'db' } })],
+    ['a sidecar that replaces another service', ...sidecar({}, 'zz')],
+    ['a sidecar with the check ID of another service', ...sidecar({ Check: { CheckID: 'db-check', ...ttl } })],
+    ['a service ID in another case', ...service({ ID: 'DB' })],
+    ['the ID of the consul service', ...service({ ID: 'consul' })],
+    ['a nested check of another service', ...service({ Check: { CheckID: 'db-check', ...ttl } })],
+    ['a nested check of the node', ...service({ Check: { CheckID: 'disk', ...ttl } })],
+    ['a check ID in another case', ...check({ ID: 'DB-check', ...ttl })],
+    ['the gossip check', ...check({ ID: 'serfHealth', ...ttl })],
+    ['the maintenance check of the node', ...check({ ID: '_node_maintenance', ...ttl })],
+    ['the maintenance check of another service', ...check({ ID: '_service_maintenance:db', ...ttl })],
+    ['an alias of a service that it may not read', ...check({ AliasService: 'db' })],
+    ['the removal of a foreign sidecar', '/v1/agent/service/deregister/web2', undefined],
+    [
+      'a check that would remove a foreign sidecar',
+      ...check({ ServiceID: 'web2', DeregisterCriticalServiceAfter: '1m', ...ttl }),
+    ],
+    ['catalog: a proxy for another service', ...catalog({ Service: { Service: 'web-p', ...proxyOf('db') } })],
+    ['catalog: the check of another service', ...catalog({ Check: { CheckID: 'db-check', ServiceID: 'web' } })],
+    ['catalog: a check whose name is its ID', ...catalog({ Checks: [{ Name: 'disk', ServiceID: 'web' }] })],
+    ['catalog: the ID of another node', ...catalog({ Node: 'mine', ID: otherNodeId })],
+    [
+      'catalog: a node check that is listed under another service',
+      ...catalog({ Node: 'mine', Check: { CheckID: 'c', ServiceName: 'db' } }),
+    ],
+    ['catalog: a node name in another case', '/v1/catalog/deregister', { Node: 'EXT' }],
+    ['txn: its own check as a node check', ...txn(txnCheck('set', { CheckID: 'web-check' }))],
+    ['txn: a node check that names its service', ...txn(txnCheck('delete', { CheckID: 'disk' }))],
+    ...['set', 'cas', 'delete', 'delete-cas'].map((verb): [string, string, unknown] => [
+      `txn: ${verb} of the check of another service`,
+      ...txn(txnCheck(verb, { CheckID: 'db-check', ServiceID: 'web' })),
+    ]),
+    ['txn: the ID of another node', ...txn({ Node: { Verb: 'set', Node: { Node: 'mine', ID: otherNodeId } } })],
+    ['a session on a node name in another case', '/v1/session/create', { Node: 'EXT', NodeChecks: [] }],
+  ])('%s', async (_, path, body) => {
+    const before = await readState();
+    const response = await agent.put(path, body, web);
+    expect(response.text).toContain('Permission denied');
+    expect(response.status).toBe(path === '/v1/txn' ? 409 : 403);
+    expect(await readState()).toEqual(before);
+  });
+});
+
+test('a rule that denies a service also denies other spellings of its name', async () => {
+  const rules = 'service_prefix "" { policy = "write" }\nservice "db" { policy = "deny" }';
+  const { secret } = await createToken(agent, rules);
+  expect((await agent.put(...service({ ID: 'x', Name: 'DB' }), secret)).status).toBe(403);
+  expect((await agent.put(...service({ ID: 'x', Name: 'Other' }), secret)).status).toBe(200);
+});
+
+test('a token may register its own sidecar, and a service with its check in one transaction', async () => {
+  expect((await agent.put(...sidecar({}, 'web3'), web)).status).toBe(200);
+  expect((await agent.get('/v1/health/connect/web', managementToken)).text).toContain('web3-sidecar-proxy');
+  const newService = { Service: { Verb: 'set', Node: 'ext', Service: { Service: 'web4' } } };
+  const response = await agent.put(...txn(newService, txnCheck('set', { CheckID: 'c4', ServiceID: 'web4' })), web);
+  expect(response.status, response.text).toBe(200);
+});
+
+test('a check update is authorized when its body has arrived', async () => {
+  await manage(...check({ ID: 'moved', ...ttl }));
+  const headers = { 'X-Consul-Token': web };
+  const path = '/v1/agent/check/update/moved';
+  const update = request({ host: '127.0.0.1', port: agent.ports.http, method: 'PUT', path, headers, agent: false });
+  const status = new Promise((resolve) => update.on('response', (response) => resolve(response.resume().statusCode)));
+  await new Promise((resolve) => update.write('{"Status":', resolve));
+  await readState();
+  await manage(...check({ ID: 'moved', ServiceID: 'db', ...ttl }));
+  update.end('"critical"}');
+  expect(await status).toBe(403);
+});
+
+test.each([
+  ['script', { Args: ['true'], Interval: '1s' }],
+  ['docker', { Args: ['true'], DockerContainerID: 'other', Interval: '1s' }],
+])('a %s check of a sidecar is refused while script checks are off', async (_, Check) => {
+  for (const SidecarService of [{ Check }, { Checks: [ttl, Check] }]) {
+    const response = await agent.put(...service({ Name: 'scripted', Connect: { SidecarService } }), managementToken);
+    expect(response).toMatchObject({ status: 500, text: expect.stringContaining('Scripts are disabled') });
+    expect((await agent.get('/v1/agent/services', managementToken)).text).not.toContain('scripted');
+  }
+});
+
+test('a rule that denies sessions of a node also covers a session that spells the node differently', async () => {
+  const { secret } = await createToken(
+    agent,
+    'session_prefix "" { policy = "write" }\nsession "ext" { policy = "deny" }',
+  );
+  const created = await agent.put('/v1/session/create', { Node: 'EXT', NodeChecks: [] }, managementToken);
+  for (const verb of ['renew', 'destroy']) {
+    const response = await agent.put(`/v1/session/${verb}/${(created.json as { ID: string }).ID}`, '', secret);
+    expect(response.status, verb).toBe(403);
+  }
+});

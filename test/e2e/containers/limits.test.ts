@@ -1,0 +1,60 @@
+// No container ends or stalls the agent; a container that exceeds a limit gets a note.
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { ContainerHost } from '../../helpers/agents/container-host.ts';
+
+let host: ContainerHost;
+
+beforeAll(async () => {
+  host = await ContainerHost.start({ mode: 'dev', nodeArgs: ['--max-old-space-size=256'] });
+});
+afterAll(() => host?.close());
+
+const loop = `{{range split "" "${'x'.repeat(40)}"}}`;
+const numbered = (count: number, make: (index: number) => string): string[] =>
+  Array.from({ length: count }, (_, index) => make(index));
+const template = (text: string): Record<string, string> => ({ SERVICE_TEMPLATE_TAGS: text });
+let count = 0;
+
+test.each([
+  ['nested loops', template(loop.repeat(6) + '{{end}}'.repeat(6)), 'at most 1000000 steps'],
+  ['a value that doubles', template(`{{$x := "a"}}${loop}{{$x = print $x $x}}{{end}}`), 'at most 1000000 steps'],
+  ['a long pipeline', template(`{{1${'|len'.repeat(10_000)}}}`), 'more than 1000 words'],
+  ['1,000 aliases', { SERVICE_ALIAS: numbered(1_000, (index) => `n${index}`).join() }, 'at most 256 names'],
+  ['1,000 tags', { SERVICE_TAGS: numbered(1_000, (index) => `t${index}`).join() }, 'at most 512 tags'],
+  [
+    '200 checks',
+    Object.fromEntries(numbered(200, (index) => `SERVICE_CHECK_${index}_TTL`).map((name) => [name, '1h'])),
+    'at most 64 checks',
+  ],
+  [
+    '5,000 metadata labels',
+    Object.fromEntries(numbered(5_000, (index) => `SERVICE_A${index}`).map((name) => [name, 'x'])),
+    'at most 1024 SERVICE_ variables',
+  ],
+  ['a port list of many ranges', { SERVICE_PORT: '1-65535,'.repeat(100) }, 'is not published'],
+])('a container with %s is registered with a note', async (_, labels, note) => {
+  const name = `c${count++}`;
+  await host.register(name, { name, ports: { 80: 8080 }, labels: { SERVICE_ID: name, ...labels } });
+  expect((await host.explain(name)).notes).toContainEqual(expect.stringContaining(note));
+  host.engine.remove(name);
+});
+
+test('a regular expression that would backtrack is matched in linear time', async () => {
+  const labels = template(`{{matchFirstElement "^(a+)+$" (split "," "${'a'.repeat(60)}!,aa")}}`);
+  const service = await host.register('host:regexp:80', { name: 'regexp', ports: { 80: 8080 }, labels });
+  expect(service.Tags).toEqual(['aa']);
+});
+
+test('a container whose mapping throws affects no other container', async () => {
+  // A label value that is not a string is outside the engine's API, and makes the mapping throw.
+  host.engine.run({
+    name: 'broken',
+    ports: { 80: 8081 },
+    labels: JSON.parse('{"SERVICE_NAME": null}') as Record<string, string>,
+  });
+  await host.register('host:intact:80', { name: 'intact', ports: { 80: 8082 } });
+  const { status, text } = await host.agent.get('/v1/agent/registrator');
+  expect(status).toBe(200);
+  expect(text).toContain('could not be mapped');
+  expect(text).toContain('host:intact:80');
+});

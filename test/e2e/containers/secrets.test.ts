@@ -1,0 +1,143 @@
+// The secrets of containers stay private, and their checks do not reach the agent's loopback interface.
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { ContainerHost, registratorConfig } from '../../helpers/agents/container-host.ts';
+import { waitUntil } from '../../helpers/wait.ts';
+
+const secret = 'hunter2';
+const environmentTemplate = '{{join "," .Config.Env}},{{.Config.Labels}}';
+let host: ContainerHost;
+
+beforeAll(async () => {
+  host = await ContainerHost.start({
+    config: { log_level: 'trace', registrator: { ...registratorConfig, tags: environmentTemplate } },
+  });
+});
+afterAll(() => host?.close());
+
+describe('secrets', () => {
+  test('no secret reaches the catalog, the explanation or the log', async () => {
+    const service = await host.register('app', {
+      name: 'app',
+      ports: { 80: 8001 },
+      labels: { SERVICE_ID: 'app', SERVICE_80_TOKEN: secret, SERVICE_TEMPLATE_META_ALL: '{{.Config.Env}}' },
+      env: [
+        'SERVICE_REGION=eu',
+        `SERVICE_KEY=${secret}`,
+        `SERVICE_PASSWORD_POSTGRES=${secret}`,
+        `SERVICE_URL=postgres://user:${secret}@db/shop`,
+        `SERVICE_TAGS=amqp://user:${secret}@queue`,
+        `SERVICE_TOKEN=${secret}`,
+        `DB_PASSWORD=${secret}`,
+        `SERVICE_CHECK_DOCKER=mysqladmin ping -p${secret}`,
+        `SERVICE_CHECK_2_DOCKER=login '${secret}`,
+        'SERVICE_PUBLISH_ENV=SERVICE_KEY',
+      ],
+    });
+    expect(service.Meta).toMatchObject({ region: 'eu' });
+    expect(service.Tags).toContain('SERVICE_REGION=eu');
+    await waitUntil('the catalog', async () =>
+      (await host.agent.get('/v1/health/service/app')).text.includes('region'),
+    );
+    expect((await host.explain('app')).notes).toContainEqual(expect.stringMatching(/SERVICE_KEY looks like a secret/));
+    for (const path of [
+      'health/service/app',
+      'agent/services',
+      'agent/checks',
+      'agent/registrator',
+      'agent/timeline',
+    ]) {
+      expect((await host.agent.get(`/v1/${path}`)).text).not.toContain(secret);
+    }
+    expect(host.agent.log).not.toContain(secret);
+  });
+
+  test('a label publishes a variable that looks like a secret', async () => {
+    const service = await host.register('public', {
+      name: 'public',
+      ports: { 80: 8002 },
+      labels: { SERVICE_ID: 'public', SERVICE_PUBLISH_ENV: 'SERVICE_PUBLIC_KEY', SERVICE_SHARD_KEY: 'b' },
+      env: ['SERVICE_PUBLIC_KEY=a', 'SERVICE_PRIVATE_KEY=c'],
+    });
+    expect(service.Meta).toMatchObject({ public_key: 'a', shard_key: 'b' });
+    expect(service.Meta).not.toHaveProperty('private_key');
+  });
+});
+
+describe('checks against loopback', () => {
+  const requested: string[] = [];
+  const server = createServer((request, response) => {
+    requested.push(request.url!);
+    response.writeHead(request.url === '/moved' ? 302 : 200, { Location: '/elsewhere' }).end();
+  });
+  let port: number;
+
+  beforeAll(async () => {
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    ({ port } = server.address() as AddressInfo);
+  });
+  afterAll(() => void server.close());
+
+  const labelsOf = (id: string, path: string): Record<string, string> => ({
+    SERVICE_ID: id,
+    SERVICE_IP: '127.0.0.1',
+    SERVICE_PORT: String(port),
+    SERVICE_CHECK_HTTP: path,
+    SERVICE_CHECK_INTERVAL: '1s',
+  });
+
+  test('a container without a network cannot make the agent send a request to loopback', async () => {
+    await host.register('isolated', { name: 'isolated', network: 'none', labels: labelsOf('isolated', '/private') });
+    const { notes } = await host.explain('isolated');
+    expect(notes).toContainEqual(expect.stringContaining("is on the agent's loopback interface"));
+    expect(await host.checks()).not.toHaveProperty(['service:isolated']);
+    expect(requested).not.toContain('/private');
+  });
+
+  test('a container on the host network is checked, and the explanation omits the query', async () => {
+    await host.register('on-host', { name: 'on-host', network: 'host', labels: labelsOf('on-host', '/ok?key=abc') });
+    await waitUntil('the request', () => requested.includes('/ok?key=abc'));
+    expect(JSON.stringify((await host.explain('on-host')).services[0]!.decisions.at(-1))).not.toContain('key=abc');
+  });
+
+  test('a published port is checked on loopback, without redirects if a label says so', async () => {
+    const labels = { ...labelsOf('published', '/moved'), SERVICE_CHECK_DISABLE_REDIRECTS: 'true' };
+    await host.register('published', { name: 'published', ports: { 80: port }, labels });
+    await waitUntil('the result', async () => (await host.checks())['service:published']?.Output.includes('302'));
+    expect(requested).not.toContain('/elsewhere');
+  });
+});
+
+describe('PORTOLAN_LOCAL_CONFIG', () => {
+  test.each(['PORTOLAN_LOCAL_CONFIG', 'CONSUL_LOCAL_CONFIG'])('the entry point passes only the name %s', (name) => {
+    const { directory } = host.agent;
+    writeFileSync(join(directory, 'portolan'), '#!/bin/sh\necho "$@"\n', { mode: 0o755 });
+    const env = { PATH: `${directory}:${process.env['PATH']}`, [name]: `encrypt = "${secret}"` };
+    const entryPoint = join(import.meta.dirname, '../../../docker/entrypoint.sh');
+    const commandLine = execFileSync('sh', [entryPoint, 'agent', '-dev'], { env, encoding: 'utf8' });
+    expect(commandLine).toContain(`-dev -hcl-env ${name}`);
+    expect(commandLine).not.toContain(secret);
+  });
+
+  test('-hcl-env wins over files, flags and -hcl, also after a reload', async () => {
+    const other = await ContainerHost.start({
+      config: { node_meta: { source: 'file' } },
+      args: ['-hcl-env=LOCAL', '-node-meta=source:flag', '-hcl=node_meta { source = "hcl" }'],
+      env: { LOCAL: '{"node_meta": {"source": "environment"}}' },
+    });
+    try {
+      const self = async (): Promise<unknown> => (await other.agent.get('/v1/agent/self')).json;
+      expect(await self()).toMatchObject({ Meta: { source: 'environment' } });
+      other.agent.configure({ registrator: registratorConfig, node_meta: { source: 'file', reloaded: 'yes' } });
+      expect((await other.agent.put('/v1/agent/reload')).status).toBe(200);
+      expect(await self()).toMatchObject({ Meta: { source: 'environment', reloaded: 'yes' } });
+    } finally {
+      await other.close();
+    }
+  });
+});

@@ -1,0 +1,128 @@
+// Prometheus, set up as docs/operations.md says, evaluates the alert rules and every query of the dashboard over a real
+// agent; metrics that a query names exist.
+import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { parse } from 'yaml';
+import { AgentProcess } from '../../helpers/agents/agent-process.ts';
+import { freePort } from '../../helpers/free-ports.mjs';
+import { waitUntil } from '../../helpers/wait.ts';
+import { debianClient, describeWith } from '../support/clients.ts';
+import { Program } from '../support/program.ts';
+
+const repository = resolve(import.meta.dirname, '../../..');
+const read = (path: string): string => readFileSync(join(repository, path), 'utf8');
+/** The block of the manual that has this in it. */
+const blockWith = (wanted: string): string =>
+  [...read('docs/operations.md').matchAll(/```\w+\n(.*?)```/gs)]
+    .map(([, block]) => block!)
+    .find((block) => block.includes(wanted))!;
+
+interface Dashboard {
+  readonly panels: readonly { readonly title: string; readonly targets: readonly { readonly expr: string }[] }[];
+}
+interface Rules {
+  readonly groups: readonly { readonly rules: readonly { name: string; health: string; state: string }[] }[];
+}
+interface Found {
+  readonly result: readonly { readonly value: readonly [number, string] }[];
+}
+
+describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ prometheus }) => {
+  const directory = mkdtempSync(join(tmpdir(), 'portolan-monitoring-'));
+  let agent: AgentProcess;
+  let program: Program;
+  let base: string;
+  const ask = async <T>(path: string): Promise<T> => {
+    const answer = (await (await fetch(base + path)).json()) as { status: string; data: T; error?: string };
+    if (answer.status !== 'success') throw new Error(`${path}: ${answer.error}`);
+    return answer.data;
+  };
+  const query = async (text: string): Promise<readonly number[]> =>
+    (await ask<Found>(`/api/v1/query?query=${encodeURIComponent(text)}`)).result.map(({ value }) => Number(value[1]));
+
+  beforeAll(async () => {
+    const ports = { http: await freePort(), dns: await freePort() };
+    agent = new AgentProcess({
+      ports,
+      env: { DOCKER_HOST: 'unix:///nonexistent/docker.sock' },
+      args: ['-hcl', blockWith('prometheus_retention_time')],
+    });
+    await agent.start();
+    await agent.request('PUT', '/v1/kv/a', 'b');
+    await agent.dns('consul.service.consul', 'A');
+    const configuration = parse(blockWith('scrape_configs')) as { scrape_configs: object[] };
+    const own = {
+      ...configuration,
+      global: { scrape_interval: '1s', evaluation_interval: '1s' },
+      rule_files: ['alerts.yaml'],
+    };
+    const text = JSON.stringify(own).replace('localhost:8500', `127.0.0.1:${ports.http}`);
+    writeFileSync(join(directory, 'prometheus.yml'), text);
+    copyFileSync(join(repository, 'deploy/alerts.yaml'), join(directory, 'alerts.yaml'));
+    const port = await freePort();
+    base = `http://127.0.0.1:${port}`;
+    program = new Program(
+      prometheus,
+      [
+        '--config.file=prometheus.yml',
+        `--storage.tsdb.path=${join(directory, 'data')}`,
+        `--web.listen-address=127.0.0.1:${port}`,
+      ],
+      directory,
+    );
+    await waitUntil(
+      () => `the agent's metrics\n${program.log}`,
+      async () => (await query('up{job="portolan"}').catch(() => []))[0] === 1,
+    );
+  });
+  afterAll(async () => {
+    await program?.close();
+    await agent?.close();
+    rmSync(directory, { recursive: true, force: true });
+  });
+
+  test('evaluates every alert rule; the engine that is away is about to be told', async () => {
+    let rules: Rules['groups'][number]['rules'] = [];
+    await waitUntil('all rules to be evaluated', async () => {
+      rules = (await ask<Rules>('/api/v1/rules')).groups.flatMap((group) => group.rules);
+      return rules.length > 0 && rules.every(({ health }) => health !== 'unknown');
+    });
+    expect(rules.filter(({ health }) => health !== 'ok')).toEqual([]);
+    await waitUntil('the alert', async () =>
+      (await ask<Rules>('/api/v1/rules')).groups
+        .flatMap((group) => group.rules)
+        .some(({ name, state }) => name === 'PortolanEngineLost' && state === 'pending'),
+    );
+  });
+
+  test('answers every query of the dashboard', async () => {
+    const { panels } = JSON.parse(read('deploy/grafana.json')) as Dashboard;
+    expect(panels.length).toBeGreaterThan(5);
+    // These tell what went wrong, what an engine has, and of a log on disk: nothing of it here.
+    const isQuiet = (expr: string): boolean => /registrator_(?:error|containers)|rpc_failed|commitTime/.test(expr);
+    for (const { expr } of panels.flatMap(({ targets }) => targets)) {
+      const wanted = expr.includes('rate(') || isQuiet(expr) ? 0 : 1;
+      await waitUntil(`an answer to ${expr}`, async () => (await query(expr)).length >= wanted);
+    }
+  });
+
+  test('every metric that manual, rules and dashboard name is one of the agent', async () => {
+    const named = ['docs/operations.md', 'deploy/alerts.yaml', 'deploy/grafana.json'].map(read).join('\n');
+    const { text } = await agent.get('/v1/agent/metrics?format=prometheus');
+    const source = readdirSync(join(repository, 'src'), { recursive: true, encoding: 'utf8' })
+      .filter((file) => file.endsWith('.ts'))
+      .map((file) => read(join('src', file)))
+      .join('\n');
+    const missing = [...new Set(named.match(/\b(?:consul|process)_\w+/g))].filter((metric) => {
+      // What has not happened here stands in the source, part by part: ['registrator', 'error'].
+      const parts = metric
+        .replace(/^consul_/, '')
+        .replace(/_(?:count|sum)$/, '')
+        .split('_');
+      return !text.includes(metric) && !source.includes(parts.map((part) => `'${part}'`).join(', '));
+    });
+    expect(missing).toEqual([]);
+  });
+});

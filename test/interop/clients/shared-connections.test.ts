@@ -1,0 +1,148 @@
+// Behind a HAProxy that sends the requests of many clients over the same few connections, everybody is told what they asked
+// for, and reads what they wrote, whatever others write. PORTOLAN_STREAMS asks for more requests, PORTOLAN_SEED for the same.
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Draw, fuzzSeed } from '../../chaos/support/fuzz.ts';
+import { RawHttp } from '../../chaos/support/raw-http.ts';
+import { AgentProcess } from '../../helpers/agents/agent-process.ts';
+import { freePorts } from '../../helpers/free-ports.mjs';
+import { countFrom } from '../../helpers/settings.ts';
+import { waitUntil } from '../../helpers/wait.ts';
+import { debianClient, describeWith } from '../support/clients.ts';
+import { Program } from '../support/program.ts';
+
+const requests = countFrom('PORTOLAN_STREAMS', 4_000);
+const clients = 100;
+/** Connections that the proxy has to the agent. */
+const shared = 20;
+/** Requests of a client until more or less is written than before. */
+const phaseRequests = 10;
+const answerLimitMs = 20_000;
+const testLimitMs = 60_000 + requests * 20;
+
+describeWith('HAProxy', { haproxy: debianClient('haproxy') }, ({ haproxy }) => {
+  const directory = mkdtempSync(join(tmpdir(), 'portolan-shared-'));
+  let agent: AgentProcess;
+  let proxy: Program;
+  let proxyPort: number;
+  let writers = 0;
+  const everybodyHasWritten = async (): Promise<void> => {
+    writers++;
+    await waitUntil('everybody to have written', () => writers === clients);
+  };
+
+  beforeAll(async () => {
+    const [http, dns, server, serfLan, serfWan, forProxy] = await freePorts(6);
+    proxyPort = forProxy!;
+    agent = new AgentProcess({
+      ports: { http: http!, dns: dns! },
+      args: [
+        '-registrator=false',
+        '-log-level=warn',
+        `-server-port=${server}`,
+        `-serf-lan-port=${serfLan}`,
+        `-serf-wan-port=${serfWan}`,
+      ],
+    });
+    await agent.start();
+    const file = join(directory, 'haproxy.cfg');
+    writeFileSync(
+      file,
+      `
+defaults
+  mode http
+  timeout connect 5s
+  timeout client 60s
+  timeout server 60s
+frontend in
+  bind 127.0.0.1:${proxyPort}
+  default_backend agent
+backend agent
+  http-reuse always
+  server agent 127.0.0.1:${http} maxconn ${shared}
+`,
+    );
+    proxy = new Program(haproxy, ['-db', '-f', file], directory);
+    await waitUntil('the proxy to answer', async () => {
+      const client = new RawHttp(proxyPort);
+      const outcome = await client.ask(get('/v1/status/leader'), answerLimitMs);
+      client.close();
+      return typeof outcome === 'object' && outcome.status === 200;
+    });
+  });
+
+  afterAll(async () => {
+    await proxy?.close();
+    await agent?.close();
+    rmSync(directory, { recursive: true, force: true });
+  });
+
+  test(
+    `${requests} requests of ${clients} clients`,
+    async () => {
+      await Promise.all(Array.from({ length: clients }, (_, number) => play(number, Math.ceil(requests / clients))));
+    },
+    testLimitMs,
+  );
+
+  /** Writes a key that no other client writes, and reads it, and what others write. */
+  async function play(number: number, count: number): Promise<void> {
+    const draw = new Draw(fuzzSeed + number);
+    const client = new RawHttp(proxyPort);
+    const about = (): string => `PORTOLAN_SEED=${fuzzSeed}, client ${number}`;
+    const ask = async (bytes: Buffer): Promise<string> => {
+      const outcome = await client.ask(bytes, answerLimitMs);
+      if (typeof outcome === 'string') throw new Error(`${outcome} instead of an answer; ${about()}`);
+      expect(outcome.status, `${about()}: ${outcome.body.toString()}`).toBe(200);
+      return outcome.body.toString('latin1');
+    };
+    /** The newest value read of each client. */
+    const seen = new Map<number, number>();
+    let value = '';
+    const write = async (version: number): Promise<void> => {
+      // A value that looks like what others ask.
+      value = `${number}: ${version}\r\n\r\n${questionOf(draw.integer(clients)).toString('latin1')}`;
+      expect((await ask(put(draw, pathOf(number), value))).trim(), about()).toBe('true');
+    };
+    try {
+      await write(0);
+      // Others may not have written yet.
+      await everybodyHasWritten();
+      for (let done = 1; done <= count; done++) {
+        // Between times in which much is written are others, in which answers are remembered for long.
+        const isQuiet = Math.floor(done / phaseRequests) % 4 !== 0;
+        if (draw.chance(isQuiet ? 0.0005 : 0.1)) await write(done);
+        else if (draw.chance(0.5)) expect(await ask(questionOf(number)), about()).toBe(value);
+        else {
+          const other = draw.integer(clients);
+          const [, owner, version] = /^(\d+): (\d+)\r\n/.exec(await ask(questionOf(other))) ?? [];
+          expect(Number(owner), about()).toBe(other);
+          expect(Number(version), `${about()}: an older value of ${other}`).toBeGreaterThanOrEqual(
+            seen.get(other) ?? 0,
+          );
+          seen.set(other, Number(version));
+        }
+      }
+    } finally {
+      client.close();
+    }
+  }
+});
+
+const pathOf = (number: number): string => `/v1/kv/own/${number}`;
+const questionOf = (number: number): Buffer => get(`${pathOf(number)}?raw`);
+
+function get(path: string): Buffer {
+  return Buffer.from(`GET ${path} HTTP/1.1\r\nHost: h\r\n\r\n`);
+}
+
+function put(draw: Draw, path: string, value: string): Buffer {
+  const head = `PUT ${path} HTTP/1.1\r\nHost: h\r\n`;
+  if (draw.chance(0.5)) return Buffer.from(`${head}Content-Length: ${value.length}\r\n\r\n${value}`);
+  const cut = draw.integer(value.length - 1) + 1;
+  const chunks = [value.slice(0, cut), value.slice(cut), ''];
+  const body = chunks.map((chunk) => `${chunk.length.toString(16)}\r\n${chunk}\r\n`).join('');
+  return Buffer.from(`${head}Transfer-Encoding: chunked\r\n\r\n${body}`);
+}

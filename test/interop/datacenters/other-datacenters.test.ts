@@ -1,0 +1,191 @@
+// Services in other datacenters, from the side of those who need them: they are found, over DNS too, while a datacenter
+// is cut off, and both ends of a connection believe each other's certificates, whoever is the primary.
+import { once } from 'node:events';
+import type { AddressInfo } from 'node:net';
+import { connect, createServer, type TLSSocket } from 'node:tls';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { clusterNeeds } from '../../chaos/support/cluster-kind.ts';
+import { Cluster, type Kind, type Member } from '../../helpers/agents/cluster.ts';
+import { Network } from '../../helpers/agents/namespaces.ts';
+import { waitUntil } from '../../helpers/wait.ts';
+
+const needs = clusterNeeds('interop: other datacenters');
+const names = ['dc1', 'dc2', 'dc3'];
+/** A cut that gossip does not notice: it takes longer to give a server up (ms). */
+const cutMs = 2_500;
+/** Between two questions while it lasts (ms). */
+const askMs = 250;
+
+interface Leaf {
+  readonly CertPEM: string;
+  readonly PrivateKeyPEM: string;
+}
+interface Roots {
+  readonly ActiveRootID: string;
+  readonly Roots: readonly { readonly RootCert: string }[];
+}
+
+/** Three datacenters of one server each; the first is the primary. */
+class Federation {
+  readonly #cluster: Cluster;
+  readonly members: readonly Member[];
+
+  constructor(consul: string, kinds: readonly Kind[]) {
+    this.#cluster = new Cluster({ network: new Network(), consul });
+    const addresses: string[] = [];
+    this.members = kinds.map((kind, at) => {
+      const datacenter = names[at]!;
+      const config = { datacenter, primary_datacenter: 'dc1', bootstrap_expect: 1, connect: { enabled: true } };
+      const wan = { retry_join: [], retry_join_wan: [...addresses], retry_interval_wan: '1s' };
+      const member = this.#cluster.add({
+        name: `${datacenter}-host`,
+        kind,
+        server: true,
+        config: { ...config, ...wan },
+      });
+      addresses.push(member.address);
+      return member;
+    });
+  }
+
+  /** Until each has its authority, and a service `web`, except the one that asks. */
+  async start(asker: Member): Promise<void> {
+    for (const member of this.members) member.start();
+    let missing = '';
+    await waitUntil(
+      () => `the federation to form: ${missing}`,
+      async () => {
+        for (const member of this.members) {
+          const known = await member.get<string[]>('/v1/catalog/datacenters').catch(() => []);
+          const roots = await rootsOf(member).catch(() => undefined);
+          missing = `${member.name} knows ${known.join()} and root ${roots?.ActiveRootID}`;
+          if (known.length < 3 || !roots?.ActiveRootID) return false;
+        }
+        const ids = await Promise.all(this.members.map(async (member) => (await rootsOf(member)).ActiveRootID));
+        return new Set(ids).size === 1;
+      },
+    );
+    const elsewhere = this.members.filter((member) => member !== asker);
+    for (const member of elsewhere) await member.put('/v1/agent/service/register', { Name: 'web', Port: 80 });
+    for (const member of elsewhere) {
+      await waitUntil(`web in ${member.name}`, async () => {
+        const found = await member.get<unknown[]>('/v1/health/service/web?passing');
+        return found.length === 1;
+      });
+    }
+  }
+
+  cut(member: Member): void {
+    this.#cluster.network.isolate(member.host);
+  }
+
+  heal(): void {
+    this.#cluster.network.heal();
+  }
+
+  async close(): Promise<void> {
+    await this.#cluster.close();
+  }
+}
+
+const rootsOf = async (member: Member): Promise<Roots> => await member.get<Roots>('/v1/connect/ca/roots');
+const leafOf = async (member: Member): Promise<Leaf> => await member.get<Leaf>('/v1/agent/connect/ca/leaf/web');
+
+/** A connection of the mesh: both sides show a certificate and know the roots of their own datacenter. */
+async function talk(server: readonly [Leaf, Roots], client: readonly [Leaf, Roots]): Promise<string> {
+  const identity = ([leaf, { Roots }]: readonly [Leaf, Roots]) => ({
+    cert: leaf.CertPEM,
+    key: leaf.PrivateKeyPEM,
+    ca: Roots.map(({ RootCert }) => RootCert),
+  });
+  const listener = createServer({ ...identity(server), requestCert: true, rejectUnauthorized: true });
+  listener.listen(0, '127.0.0.1');
+  await once(listener, 'listening');
+  const { port } = listener.address() as AddressInfo;
+  try {
+    const accepted = once(listener, 'secureConnection') as Promise<[TLSSocket]>;
+    const refused = once(listener, 'tlsClientError').then(([error]) => Promise.reject(error as Error));
+    // Services are known by the URI in their certificate.
+    const socket = connect({ ...identity(client), port, host: '127.0.0.1', checkServerIdentity: () => undefined });
+    await once(socket, 'secureConnect');
+    const [peer] = await Promise.race([accepted, refused]);
+    const { subjectaltname = '' } = peer.getPeerCertificate();
+    socket.destroy();
+    return subjectaltname;
+  } finally {
+    listener.close();
+  }
+}
+
+const settings: readonly (readonly [string, readonly Kind[]])[] = [
+  ['ours as primary of a real one', ['portolan', 'consul', 'portolan']],
+  ['a real one as primary of ours', ['consul', 'portolan', 'portolan']],
+  ['all ours', ['portolan', 'portolan', 'portolan']],
+];
+
+describe.runIf(needs).each(settings)('three datacenters, %s', (_, kinds) => {
+  let federation: Federation;
+  let asker: Member;
+  let elsewhere: readonly Member[];
+  beforeAll(async () => {
+    federation = new Federation(needs!.consul, kinds);
+    asker = federation.members[kinds.indexOf('portolan')]!;
+    elsewhere = federation.members.filter((member) => member !== asker);
+    await federation.start(asker);
+  });
+  afterAll(async () => await federation?.close());
+
+  test('services of all believe each other, also while the root changes', async () => {
+    const identities = async () =>
+      await Promise.all(
+        federation.members.map(async (member) => [await leafOf(member), await rootsOf(member)] as const),
+      );
+    const everybodyTalks = async (all: Awaited<ReturnType<typeof identities>>): Promise<void> => {
+      for (const server of all) {
+        for (const [at, client] of all.entries()) {
+          expect(await talk(server, client)).toMatch(new RegExp(`^URI:spiffe://.*/dc/dc${(at % 3) + 1}/svc/web$`));
+        }
+      }
+    };
+    const before = await identities();
+    await everybodyTalks(before);
+    const { PrivateKeyPEM: PrivateKey } = before[0]![0];
+    const [primary] = federation.members;
+    await primary!.put('/v1/connect/ca/configuration', { Provider: 'consul', Config: { PrivateKey } });
+    const { ActiveRootID } = await rootsOf(primary!);
+    expect(ActiveRootID).not.toBe(before[0]![1].ActiveRootID);
+    // Some have heard of the new root, others not yet.
+    await everybodyTalks([...before, ...(await identities())]);
+    for (const member of federation.members) {
+      await waitUntil(
+        `the new root in ${member.name}`,
+        async () => (await rootsOf(member)).ActiveRootID === ActiveRootID,
+      );
+    }
+    await everybodyTalks([...before, ...(await identities())]);
+  });
+
+  test('they are found where the query says, while a datacenter is cut off too', async () => {
+    const [first, second] = elsewhere as [Member, Member];
+    const Datacenters = elsewhere.map(({ name }) => name.slice(0, 3));
+    const query = { Name: 'web', Service: { Service: 'web', Failover: { Datacenters } } };
+    const made = await asker.request('POST', '/v1/query', { body: query });
+    expect(made.status).toBe(200);
+    const addressOf = async (name: string): Promise<string> =>
+      (await asker.dns(name, 'A')).map((answer) => (answer.type === 'A' ? answer.data : answer.type)).join();
+    expect(await addressOf('web.query.consul')).toBe(first.address);
+    for (const [at, member] of elsewhere.entries()) {
+      expect(await addressOf(`web.service.${Datacenters[at]}.consul`)).toBe(member.address);
+      expect(await asker.get(`/v1/health/service/web?dc=${Datacenters[at]}`)).toMatchObject([
+        { Node: { Address: member.address } },
+      ]);
+    }
+    federation.cut(first);
+    for (const endMs = Date.now() + cutMs; Date.now() < endMs;) {
+      expect(await addressOf('web.query.consul')).toBe(second.address);
+      await new Promise((resolve) => setTimeout(resolve, askMs));
+    }
+    federation.heal();
+    await waitUntil('the first to answer again', async () => (await addressOf('web.query.consul')) === first.address);
+  });
+});

@@ -1,0 +1,133 @@
+// What the ACL endpoints of a secondary datacenter say, with copies of the primary's tokens and without, beside real
+// Consul 1.8.7 in the same place.
+import { generateKeyPairSync } from 'node:crypto';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { clusterNeeds } from '../../chaos/support/cluster-kind.ts';
+import { Cluster, type Kind, type Member } from '../../helpers/agents/cluster.ts';
+import { Network } from '../../helpers/agents/namespaces.ts';
+import { waitUntil } from '../../helpers/wait.ts';
+
+const needs = clusterNeeds('interop: ACLs of a secondary datacenter');
+const master = '5b7c6a4e-6a7b-4b0e-9f59-0d3b4f3f6d01';
+const anonymous = '00000000-0000-0000-0000-000000000002';
+const unknown = '10000000-0000-0000-0000-000000000002';
+
+const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+const method = {
+  Name: 'jwt',
+  Type: 'jwt',
+  Config: { JWTValidationPubKeys: [publicKey.export({ type: 'spki', format: 'pem' })], BoundIssuer: 'x' },
+  MaxTokenTTL: '5m',
+};
+
+interface Step {
+  readonly call: string;
+  readonly body?: object;
+  readonly token?: string;
+}
+
+/** In this order: each may depend on what those before it wrote. `NAME` is the branch's own. */
+const steps: readonly Step[] = [
+  { call: 'PUT /v1/acl/token', body: { Local: true, Description: 'local' } },
+  { call: 'PUT /v1/acl/token', body: { Description: 'global' } },
+  { call: 'PUT /v1/acl/policy', body: { Name: 'NAME' } },
+  { call: 'PUT /v1/acl/policy?dc=nowhere', body: { Name: 'NAME-nowhere' } },
+  { call: 'PUT /v1/acl/role', body: { Name: 'NAME' } },
+  { call: `GET /v1/acl/token/${anonymous}` },
+  { call: 'GET /v1/acl/token/self' },
+  { call: `PUT /v1/acl/token/${anonymous}/clone`, body: {} },
+  { call: `PUT /v1/acl/token/${unknown}/clone`, body: {} },
+  { call: `DELETE /v1/acl/token/${unknown}` },
+  { call: `DELETE /v1/acl/token/${anonymous}` },
+  { call: 'PUT /v1/acl/bootstrap' },
+  { call: 'GET /v1/acl/auth-methods' },
+  { call: 'GET /v1/acl/auth-method/none' },
+  { call: 'PUT /v1/acl/auth-method', body: method },
+  { call: 'PUT /v1/acl/auth-method', body: { ...method, Name: 'global', TokenLocality: 'global' } },
+  { call: 'PUT /v1/acl/binding-rule', body: { AuthMethod: 'jwt', BindType: 'service', BindName: 'web' } },
+  { call: `DELETE /v1/acl/binding-rule/${unknown}` },
+  { call: 'DELETE /v1/acl/auth-method/none' },
+  { call: 'POST /v1/acl/login', body: { AuthMethod: 'none', BearerToken: 'x' }, token: '' },
+  { call: 'POST /v1/acl/logout' },
+  { call: 'GET /v1/acl/policy/name/global-management' },
+  { call: 'GET /v1/acl/list' },
+  { call: 'GET /v1/acl/replication' },
+  { call: 'GET /v1/kv/k', token: unknown },
+];
+
+describe.runIf(needs)('the ACL endpoints of a secondary datacenter', () => {
+  let cluster: Cluster;
+
+  const add = (datacenter: string, kind: Kind, more: object): Member =>
+    cluster.add({
+      name: datacenter,
+      kind,
+      server: true,
+      config: { datacenter, primary_datacenter: 'main', bootstrap_expect: 1, retry_join: [], ...more },
+    });
+  const acl = { enabled: true, default_policy: 'deny' };
+
+  beforeAll(async () => {
+    cluster = new Cluster({ network: new Network(), consul: needs!.consul });
+    const main = add('main', 'consul', { acl: { ...acl, tokens: { master, default: master } } });
+    const branches = (['consul', 'portolan'] as const).flatMap((kind) =>
+      [true, false].map((enable_token_replication) =>
+        add(`${kind}-${enable_token_replication ? 'tokens' : 'policies'}`, kind, {
+          acl: { ...acl, enable_token_replication, tokens: { replication: master, default: master } },
+          retry_join_wan: [main.address],
+          retry_interval_wan: '1s',
+        }),
+      ),
+    );
+    await cluster.startAll([main]);
+    await Promise.all(branches.map((branch) => cluster.startAll([branch])));
+    await Promise.all(branches.map(ready));
+  });
+  afterAll(() => cluster?.close());
+
+  test.each(['tokens', 'policies'])('say the same with copies of %s', async (copies) => {
+    const said = await Promise.all(
+      ['consul', 'portolan'].map(async (kind) => {
+        const branch = cluster.member(`${kind}-${copies}`);
+        const answers: string[] = [];
+        for (const step of steps) answers.push(`${step.call}: ${await ask(branch, step)}`);
+        return answers;
+      }),
+    );
+    expect(said[1]).toEqual(said[0]);
+  });
+});
+
+/** Waits until all that is copied has come once. */
+async function ready(branch: Member): Promise<void> {
+  await waitUntil(
+    () => `${branch.name} to copy ACLs\n${branch.logTail}`,
+    async () => {
+      const status = await branch.get<{
+        ReplicationType: string;
+        ReplicatedIndex: number;
+        ReplicatedTokenIndex: number;
+      }>('/v1/acl/replication');
+      // A real server may tell of an index while it has no policy yet.
+      if ((await branch.request('GET', '/v1/acl/policy/name/global-management')).status !== 200) return false;
+      return status.ReplicatedIndex > 0 && (status.ReplicationType === 'policies' || status.ReplicatedTokenIndex > 0);
+    },
+  );
+}
+
+/** Status and text of an answer without what is made anew each time. */
+async function ask(branch: Member, { call, body, token }: Step): Promise<string> {
+  const [verb = '', path = ''] = call.split(' ');
+  const { status, text } = await branch.request(verb, path, {
+    ...(body === undefined ? {} : { body: JSON.stringify(body).replaceAll('NAME', branch.name) }),
+    headers: token === undefined ? {} : { 'X-Consul-Token': token },
+  });
+  const plain = text
+    .replaceAll(branch.name, 'NAME')
+    .replaceAll(/(?!0{8})[\da-f]{8}-[\da-f]{4}-[\da-f]{4}-[\da-f]{4}-[\da-f]{12}/g, 'UUID')
+    .replaceAll(/2\d{3}-\d\d-\d\dT[\d:.]+Z/g, 'TIME')
+    // The first question may come before the datacenters have met.
+    .replace(/"LastError":"[^"]*"/, '"LastError":…')
+    .replaceAll(/"(\w*Index|Hash)":("[^"]*"|\d+)/g, '"$1":…');
+  return `${status} ${plain.trim()}`;
+}

@@ -1,0 +1,105 @@
+// Tokens in three datacenters, of a primary of ours, a real Consul 1.8.7 that copies them and one of ours that asks for
+// them: wherever one is made it is good everywhere, and while the primary is away as each datacenter's settings promise.
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { clusterNeeds } from '../../chaos/support/cluster-kind.ts';
+import { Cluster, type Kind, type Member } from '../../helpers/agents/cluster.ts';
+import { Network } from '../../helpers/agents/namespaces.ts';
+import { waitUntil } from '../../helpers/wait.ts';
+
+const needs = clusterNeeds('interop: tokens of three datacenters');
+const master = '5b7c6a4e-6a7b-4b0e-9f59-0d3b4f3f6d01';
+/** Longer than servers remember a token here without asking again (ms). */
+const forgottenMs = 1_500;
+
+/** Until a connection is given up on which nothing comes any more, and on a busy machine (ms). */
+const refusalMs = 90_000;
+
+interface Token {
+  readonly SecretID: string;
+}
+
+describe.runIf(needs)('a token', () => {
+  let cluster: Cluster;
+  let main: Member;
+  let copying: Member;
+  let asking: Member;
+
+  const add = (datacenter: string, kind: Kind, acl: object, wan: readonly string[]): Member =>
+    cluster.add({
+      name: datacenter,
+      kind,
+      server: true,
+      config: {
+        datacenter,
+        primary_datacenter: 'main',
+        bootstrap_expect: 1,
+        retry_join: [],
+        retry_join_wan: wan,
+        retry_interval_wan: '1s',
+        acl: { enabled: true, default_policy: 'deny', ...acl },
+      },
+    });
+
+  beforeAll(async () => {
+    cluster = new Cluster({ network: new Network(), consul: needs!.consul });
+    main = add('main', 'portolan', { tokens: { master, default: master } }, []);
+    const tokens = { replication: master, default: master };
+    copying = add('copying', 'consul', { enable_token_replication: true, tokens }, [main.address]);
+    asking = add('asking', 'portolan', { token_ttl: '1s', down_policy: 'extend-cache', tokens }, [main.address]);
+    await Promise.all(cluster.members.map((member) => cluster.startAll([member])));
+    for (const member of [copying, asking]) {
+      await waitUntil(
+        () => `${member.name} to copy ACLs\n${member.logTail}`,
+        async () => {
+          const { ReplicatedIndex } = await member.get<{ ReplicatedIndex: number }>('/v1/acl/replication');
+          // Real servers know no policies before they have met the others.
+          return ReplicatedIndex > 0 && (await member.request('GET', '/v1/acl/policies')).status === 200;
+        },
+      );
+    }
+  });
+  afterAll(() => cluster?.close());
+  beforeEach(({ onTestFailed }) => onTestFailed(() => cluster.keepLogs()));
+
+  /** A token for one key, and its policy, written through this member. */
+  const make = async (member: Member, key: string): Promise<string> => {
+    await member.put('/v1/acl/policy', { Name: key, Rules: `key "${key}" { policy = "write" }` });
+    return (await member.put<Token>('/v1/acl/token', { Policies: [{ Name: key }] })).SecretID;
+  };
+  const may = async (member: Member, token: string, key: string): Promise<boolean> => {
+    const headers = { 'X-Consul-Token': token };
+    const { status, text } = await member.request('PUT', `/v1/kv/${key}`, { body: 'x', headers });
+    if (status === 200) return true;
+    expect([status, text]).toEqual([403, expect.stringMatching(/Permission denied|ACL not found/)]);
+    return false;
+  };
+
+  test('is good in all of them, and where the primary is away as the settings there promise', async () => {
+    const members = cluster.members;
+    const made = await Promise.all(members.map(async (at) => ({ key: at.name, token: await make(at, at.name) })));
+    for (const { key, token } of made) {
+      for (const member of members) {
+        await waitUntil(`the token made in ${key} to be good in ${member.name}`, () => may(member, token, key));
+        expect(await may(member, token, 'another')).toBe(false);
+      }
+    }
+    const unseen = await make(main, 'unseen');
+    await waitUntil('the last token to be copied', () => may(copying, unseen, 'unseen'));
+
+    cluster.network.isolate(main.host);
+    // Nobody is told of a cut that drops packets: it takes a while to fail.
+    const refused = asking.request('PUT', '/v1/acl/policy', { body: { Name: 'meanwhile' }, timeoutMs: refusalMs });
+    await new Promise((resolve) => setTimeout(resolve, forgottenMs));
+    for (const { key, token } of made) {
+      expect(await may(copying, token, key)).toBe(true);
+      expect(await may(asking, token, key)).toBe(true);
+      expect(await may(asking, token, 'another')).toBe(false);
+    }
+    expect(await may(copying, unseen, 'unseen')).toBe(true);
+    expect(await may(asking, unseen, 'unseen')).toBe(false);
+    expect(await refused).toMatchObject({ status: 500, text: expect.stringContaining('the primary datacenter main') });
+
+    cluster.network.heal();
+    await waitUntil('the token to be good once the primary can be asked', () => may(asking, unseen, 'unseen'));
+  });
+});

@@ -1,0 +1,80 @@
+// Reports of where this node stands: how often they come, and that nothing ends them but a stop.
+import { beforeEach, expect, test } from 'vitest';
+import { CoordinateReports } from '../../../../src/agent/cluster/coordinate-reports.ts';
+import { CallError, type NamedCaller, unmeasuredCoordinate } from '../../../../src/model/index.ts';
+import { recordingLogger } from '../../../helpers/logger.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
+
+interface Report {
+  readonly atMs: number;
+  readonly request: unknown;
+}
+
+/** What the servers answer; undefined when they take the report. */
+let refusal: string | undefined;
+beforeEach(() => {
+  refusal = 'No cluster leader';
+});
+
+function setUp(
+  members: number,
+  chance: number,
+): { clock: VirtualClock; reports: Report[]; sender: CoordinateReports; lines: string[] } {
+  const clock = new VirtualClock();
+  const reports: Report[] = [];
+  const caller: NamedCaller = {
+    call: (_method, request) => {
+      reports.push({ atMs: clock.monotonicMs(), request });
+      return refusal === undefined ? Promise.resolve(undefined as never) : Promise.reject(new CallError(refusal));
+    },
+  };
+  const { logger, lines } = recordingLogger();
+  const sender = new CoordinateReports({
+    caller,
+    datacenter: 'dc1',
+    nodeName: 'n',
+    token: () => (reports.length === 0 ? '' : 'agent-token'),
+    accessorOf: () => Promise.resolve('its-accessor'),
+    coordinate: () => unmeasuredCoordinate,
+    memberCount: () => members,
+    clock,
+    random: { next: () => chance, uuid: () => '', bytes: () => new Uint8Array() },
+    logger,
+  });
+  sender.start();
+  return { clock, reports, sender, lines };
+}
+
+test.each([
+  [1, 0, 15_000],
+  [1, 0.5, 22_500],
+  [960, 0, 15_000],
+  [6400, 0, 100_000],
+])('%i members at chance %d report every %i ms', async (members, chance, intervalMs) => {
+  const { clock, reports, sender } = setUp(members, chance);
+  const startMs = clock.monotonicMs();
+  await clock.advance(3 * intervalMs);
+  sender.stop();
+  await clock.advance(3 * intervalMs);
+  expect(reports.map(({ atMs }) => atMs - startMs)).toEqual([1, 2, 3].map((n) => n * intervalMs));
+});
+
+test('a failed report is followed by the next, with the token of then', async () => {
+  const { clock, reports } = setUp(1, 0);
+  await clock.advance(30_000);
+  const report = { Datacenter: 'dc1', Node: 'n', Segment: '', Coord: unmeasuredCoordinate };
+  expect(reports.map(({ request }) => request)).toEqual([report, { ...report, Token: 'agent-token' }]);
+});
+
+test('want of rights is told once, and again when they were there meanwhile', async () => {
+  const { clock, lines } = setUp(1, 0);
+  const blocked = 'WARN Coordinate update blocked by ACLs accessorID=its-accessor';
+  refusal = 'rpc error making call: Permission denied';
+  await clock.advance(150_000);
+  expect(lines).toEqual([blocked]);
+  refusal = undefined;
+  await clock.advance(30_000);
+  refusal = 'ACL not found';
+  await clock.advance(30_000);
+  expect(lines).toEqual([blocked, blocked]);
+});

@@ -1,0 +1,58 @@
+import { beforeEach, expect, test } from 'vitest';
+import { openPoolKeyring } from '../../../../src/agent/cluster/pool-keyring.ts';
+import { recordingLogger } from '../../../helpers/logger.ts';
+import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
+
+const key = (byte: number): Uint8Array => new Uint8Array(32).fill(byte);
+const base64 = (byte: number): string => Buffer.from(key(byte)).toString('base64');
+
+let files: MemoryFiles;
+beforeEach(() => {
+  files = new MemoryFiles();
+});
+
+async function open(byte: number | null) {
+  const { logger, lines } = recordingLogger();
+  const encrypt = byte === null ? '' : base64(byte);
+  const opened = await openPoolKeyring({ pool: 'lan', encrypt, files, logger });
+  return { lines, opened, keys: opened?.keyring.keys.map(([first]) => first) };
+}
+const kept = (): unknown => JSON.parse(files.files.get('serf/local.keyring') ?? 'null');
+
+test('a wrong key that met nobody gives way to the corrected one', async () => {
+  await open(1);
+  expect(kept()).toEqual([base64(1)]);
+  const { keys, lines } = await open(2);
+  expect(keys).toEqual([2]);
+  expect(kept()).toEqual([base64(2)]);
+  expect(lines.join()).not.toContain('WARN');
+  expect((await open(3)).keys).toEqual([3]);
+});
+
+test('a key that met another member counts more than the configuration, which is told how to begin anew', async () => {
+  const first = await open(1);
+  await first.opened!.confirm();
+  const { keys, lines } = await open(2);
+  expect(keys).toEqual([1]);
+  expect(lines).toEqual([
+    "WARN keyring doesn't include key provided with -encrypt, using keyring keyring=LAN " +
+      'advice=to begin anew with that key, delete serf/local.keyring in the data directory',
+  ]);
+});
+
+test('keys that were rotated count too, also where there was nobody else', async () => {
+  const first = await open(1);
+  await first.opened!.save([key(7)]);
+  expect((await open(1)).keys).toEqual([7]);
+});
+
+test('a file without a word about it is one of before, and counts', async () => {
+  files.files.set('serf/local.keyring', JSON.stringify([base64(1)]));
+  expect((await open(2)).keys).toEqual([1]);
+});
+
+test('the file is enough from then on; without either nothing is encrypted', async () => {
+  expect((await open(null)).opened).toBeUndefined();
+  await open(1);
+  expect((await open(null)).keys).toEqual([1]);
+});

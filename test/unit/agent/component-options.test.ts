@@ -1,0 +1,43 @@
+import { expect, test } from 'vitest';
+import { copiesPrimary, inForce, registratorOptionsOf } from '../../../src/agent/component-options.ts';
+import { type Config, debuggingConfig, loadConfig } from '../../../src/config/index.ts';
+import { atOnce } from '../../../src/interfaces/index.ts';
+
+const known = { nodeId: 'i', advertise: '10.0.0.5', advertiseWan: '10.0.0.5', tagged: {} };
+
+function load(text: string): Config {
+  const files = [{ path: 'a.hcl', text, format: 'hcl' }] as const;
+  return loadConfig({ flags: { dev: true }, files, host: { hostname: 'box', interfaces: [] } }).config;
+}
+
+test('containers name the tokens that the configuration holds, and nobody is shown them', () => {
+  const config = load('registrator { tokens { shop = "sesame" } }');
+  const host = { hostname: 'box', hostAddress: () => expect.fail(), ownContainerIds: [] };
+  expect(registratorOptionsOf(config, host).tokens).toEqual({ shop: 'sesame' });
+  expect(JSON.stringify([config.registrator, atOnce(debuggingConfig(config, known))])).not.toContain('sesame');
+});
+
+test('after a reload the agent tells of what it has taken, and of nothing that waits for a restart', () => {
+  const text = (at: number): string => `
+    service { name = "s${at}" }
+    node_meta { at = "${at}" }
+    dns_config { node_ttl = "${at}s" }
+    log_level = "${at === 1 ? 'info' : 'warn'}"
+    ports { http = ${9500 + at} }
+    limits { http_max_conns_per_client = ${100 + at} rpc_max_conns_per_client = ${100 + at} }`;
+  expect(atOnce(debuggingConfig(inForce(load(text(1)), load(text(2))), known))).toMatchObject({
+    Services: [{ Name: 's2' }],
+    NodeMeta: { at: '2' },
+    DNSNodeTTL: '2s',
+    Logging: { LogLevel: 'warn' },
+    HTTPPort: 9501,
+    HTTPMaxConnsPerClient: 102,
+    RPCMaxConnsPerClient: 101,
+  });
+});
+
+test('only servers of a secondary datacenter give up a small heap for copying the primary', () => {
+  expect(copiesPrimary(load('primary_datacenter = "other"'))).toBe(true);
+  expect(copiesPrimary(load('primary_datacenter = "other" server = false'))).toBe(false);
+  expect(copiesPrimary(load(''))).toBe(false);
+});

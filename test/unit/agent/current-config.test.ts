@@ -1,0 +1,30 @@
+import { expect, test } from 'vitest';
+import { Settings } from '../../../src/agent/current-config.ts';
+import { type LoadedConfig, loadConfig } from '../../../src/config/index.ts';
+import { BusyClock } from '../../helpers/busy-clock.ts';
+
+function load(nodeName: string): LoadedConfig {
+  return loadConfig({ flags: { dev: true, node: nodeName }, files: [], host: { hostname: 'box', interfaces: [] } });
+}
+
+test('a reload reads in turns, and of two the later one ends last', async () => {
+  const steps = [3_000, 10, 10];
+  const read = function* (): Generator<void, LoadedConfig> {
+    const count = steps.shift()!;
+    for (let step = 0; step < count; step++) yield;
+    if (steps.length === 1) throw new Error('half a file');
+    return load(`after ${count}`);
+  };
+  const clock = new BusyClock();
+  const settings = new Settings(load('first').config, read);
+  const ended: string[] = [];
+  const next = async (): Promise<void> => {
+    await settings.readNext(clock).then(
+      ({ config }) => ended.push(config.nodeName),
+      (error: Error) => ended.push(error.message),
+    );
+  };
+  await Promise.all([next(), next(), next()]);
+  expect(ended).toEqual(['after 3000', 'half a file', 'after 10']);
+  expect(clock.turns).toBeGreaterThan(3);
+});

@@ -1,0 +1,837 @@
+import { getEventListeners, getMaxListeners } from 'node:events';
+import * as fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import { AntiEntropy, sameValue, scaleFactor } from '../../../../src/agent/local/anti-entropy.ts';
+import { checkRegistration, serviceChecks, serviceRecord } from '../../../../src/agent/local/definitions.ts';
+import { LocalState } from '../../../../src/agent/local/local-state.ts';
+import { NodeMeta } from '../../../../src/agent/node-meta.ts';
+import { sleep } from '../../../../src/interfaces/index.ts';
+import {
+  CallError,
+  type CallName,
+  type CallReply,
+  type CallRequest,
+  type HealthCheck,
+  type Member,
+  memberStatus,
+  type NamedCaller,
+  type NodeService,
+} from '../../../../src/model/index.ts';
+import { recordingLogger } from '../../../helpers/logger.ts';
+import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
+
+/** A server's view of one node, enough for anti-entropy; every call can be made to fail. */
+class FakeServers implements NamedCaller {
+  services = new Map<string, NodeService>();
+  checks = new Map<string, HealthCheck>();
+  registered = false;
+  node: Omit<typeof identity, 'Meta'> & { readonly Meta: Readonly<Record<string, string>> } = identity;
+  down = false;
+  /** Checks that came without their service: the real servers refuse them. */
+  readonly orphans: string[] = [];
+  readonly calls: string[] = [];
+  readonly requests: unknown[] = [];
+  /** What a call is refused with; undefined = it is served. */
+  refuse: (method: CallName, request: Readonly<Record<string, unknown>>) => string | undefined = () => undefined;
+  /** Comes before an answer, and after what the call does. */
+  beforeAnswer: (method: CallName) => Promise<void> = async () => undefined;
+
+  async call<M extends CallName>(method: M, request: CallRequest<M>): Promise<CallReply<M>> {
+    this.calls.push(method);
+    this.requests.push(request);
+    if (this.down) throw new CallError('No cluster leader');
+    const refusal = this.refuse(method, request as Readonly<Record<string, unknown>>);
+    if (refusal !== undefined) throw new CallError(refusal);
+    const answer = this.#answer(method, request) as CallReply<M>;
+    await this.beforeAnswer(method);
+    return answer;
+  }
+
+  #answer(method: CallName, request: unknown): unknown {
+    const meta = { Index: 1, LastContact: 0, KnownLeader: true };
+    switch (method) {
+      case 'Catalog.Register': {
+        const { Service, Checks, NodeMeta: Meta } = request as CallRequest<'Catalog.Register'>;
+        this.registered = true;
+        this.node = { ...this.node, Meta: Meta ?? {} };
+        if (Service) this.services.set(Service.ID, Service as NodeService);
+        for (const check of Checks ?? []) {
+          if (check.ServiceID !== '' && !this.services.has(check.ServiceID)) this.orphans.push(check.CheckID);
+          this.checks.set(check.CheckID, check as HealthCheck);
+        }
+        return null;
+      }
+      case 'Catalog.Deregister': {
+        const { ServiceID, CheckID } = request as CallRequest<'Catalog.Deregister'>;
+        if (ServiceID) {
+          this.services.delete(ServiceID);
+          for (const [id, check] of this.checks) if (check.ServiceID === ServiceID) this.checks.delete(id);
+        } else if (CheckID) this.checks.delete(CheckID);
+        return null;
+      }
+      case 'Catalog.NodeServiceList':
+        return {
+          ...meta,
+          NodeServices: this.registered
+            ? { Node: { ...this.node, CreateIndex: 1, ModifyIndex: 1 }, Services: [...this.services.values()] }
+            : { Node: null, Services: null },
+        };
+      case 'Health.NodeChecks':
+        return { ...meta, HealthChecks: [...this.checks.values()] };
+      default:
+        throw new Error(`unexpected ${method}`);
+    }
+  }
+}
+
+const identity = {
+  ID: 'id',
+  Node: 'n1',
+  Address: '10.0.0.1',
+  Datacenter: 'dc1',
+  TaggedAddresses: { lan: '10.0.0.1' },
+  Meta: {},
+};
+
+function setUp(checkUpdateIntervalMs = 0, parts: Partial<ConstructorParameters<typeof AntiEntropy>[0]> = {}) {
+  const clock = new VirtualClock();
+  const random = new SeededRandom(1);
+  const servers = new FakeServers();
+  const { logger, lines } = recordingLogger();
+  const holder: { antiEntropy?: AntiEntropy } = {};
+  const state = new LocalState({
+    clock,
+    random,
+    options: { checkUpdateIntervalMs, discardCheckOutput: false },
+    onDirty: () => holder.antiEntropy?.trigger(),
+  });
+  const antiEntropy = new AntiEntropy({
+    state,
+    caller: servers,
+    node: () => identity,
+    clock,
+    random,
+    logger,
+    memberCount: () => 1,
+    ...parts,
+  });
+  holder.antiEntropy = antiEntropy;
+  const addService = (id: string, port = 80, token = ''): void => {
+    const service = serviceRecord({ id, name: 'web', port });
+    state.setService({ service, token, origin: 'api' });
+    for (const { check, definition } of serviceChecks('n1', service, [{ ttlMs: 1000 }])) {
+      state.setCheck({ check, definition, token, origin: 'api' });
+    }
+  };
+  return { clock, servers, state, antiEntropy, addService, lines };
+}
+
+describe('anti-entropy', () => {
+  test('carries a registration and its checks in one call', async () => {
+    const { clock, servers, antiEntropy, addService } = setUp();
+    antiEntropy.start();
+    await clock.advance(1);
+    servers.calls.length = 0;
+    antiEntropy.pause();
+    addService('web-1');
+    antiEntropy.resume();
+    await antiEntropy.syncChanges();
+    expect([...servers.services.keys()]).toEqual(['web-1']);
+    expect([...servers.checks.keys()]).toEqual(['service:web-1']);
+    expect(servers.calls).toEqual(['Catalog.Register']);
+  });
+
+  test('a full sync removes what the agent does not know and leaves serfHealth and consul alone', async () => {
+    const { clock, servers, antiEntropy, addService } = setUp();
+    servers.registered = true;
+    servers.services.set('ghost', serviceRecord({ id: 'ghost', name: 'ghost' }));
+    servers.services.set('consul', serviceRecord({ id: 'consul', name: 'consul' }));
+    servers.checks.set('serfHealth', checkRegistration('n1', undefined, { id: 'serfHealth', name: 'Serf' }).check);
+    servers.checks.set('old', checkRegistration('n1', undefined, { id: 'old', name: 'old' }).check);
+    addService('web-1');
+    antiEntropy.start();
+    await clock.advance(1);
+    expect([...servers.services.keys()].sort()).toEqual(['consul', 'web-1']);
+    expect([...servers.checks.keys()].sort()).toEqual(['serfHealth', 'service:web-1']);
+  });
+
+  test('a full sync repairs what a server lost', async () => {
+    const { clock, servers, antiEntropy, addService } = setUp();
+    addService('web-1');
+    antiEntropy.start();
+    await clock.advance(1);
+    servers.services.clear();
+    servers.checks.clear();
+    await clock.advance(130_000);
+    expect([...servers.services.keys()]).toEqual(['web-1']);
+    expect([...servers.checks.keys()]).toEqual(['service:web-1']);
+  });
+
+  test('nothing in sync is sent again', async () => {
+    const { clock, servers, antiEntropy, addService } = setUp();
+    addService('web-1');
+    antiEntropy.start();
+    await clock.advance(1);
+    servers.calls.length = 0;
+    await clock.advance(600_000);
+    expect(servers.calls).toContain('Catalog.NodeServiceList');
+    expect(servers.calls).not.toContain('Catalog.Register');
+  });
+
+  test('an outage delays and never loses, removals included', async () => {
+    const { clock, servers, state, antiEntropy, addService } = setUp();
+    addService('web-1');
+    antiEntropy.start();
+    await clock.advance(1);
+    servers.down = true;
+    addService('web-2');
+    state.removeService('web-1');
+    await clock.advance(60_000);
+    expect([...servers.services.keys()]).toEqual(['web-1']);
+    servers.down = false;
+    await clock.advance(60_000);
+    expect([...servers.services.keys()]).toEqual(['web-2']);
+  });
+
+  test('a new status goes at once, a new output alone waits for half to one and a half check_update_interval', async () => {
+    const { clock, servers, state, antiEntropy, addService } = setUp(300_000);
+    addService('web-1');
+    antiEntropy.start();
+    await clock.advance(1);
+    state.updateCheck('service:web-1', 'passing', 'first');
+    await clock.advance(1);
+    expect(servers.checks.get('service:web-1')).toMatchObject({ Status: 'passing', Output: 'first' });
+    state.updateCheck('service:web-1', 'passing', 'second');
+    expect(state.checkRecords.get('service:web-1')!.Output).toBe('second');
+    await clock.advance(149_000);
+    expect(servers.checks.get('service:web-1')!.Output).toBe('first');
+    await clock.advance(302_000);
+    expect(servers.checks.get('service:web-1')!.Output).toBe('second');
+  });
+
+  test('a change during a sync is sent by the round that follows', async () => {
+    const { servers, antiEntropy, addService, state } = setUp();
+    antiEntropy.start();
+    addService('web-1');
+    const first = antiEntropy.syncChanges();
+    addService('web-2');
+    state.updateCheck('service:web-1', 'passing', '');
+    await Promise.all([first, antiEntropy.syncChanges()]);
+    expect([...servers.services.keys()].sort()).toEqual(['web-1', 'web-2']);
+    expect(servers.checks.get('service:web-1')!.Status).toBe('passing');
+  });
+
+  test('a check never travels before its service, whenever that was registered', async () => {
+    // Calls until the registration comes: between them a round sends one thing after the other.
+    for (let turns = 0; turns < 20; turns++) {
+      const { clock, servers, antiEntropy, addService, state } = setUp();
+      antiEntropy.start();
+      addService('web-1');
+      addService('web-2');
+      await clock.advance(1);
+      state.updateCheck('service:web-1', 'passing', '');
+      addService('web-3');
+      const sent = antiEntropy.syncChanges();
+      for (let turn = 0; turn < turns; turn++) await Promise.resolve();
+      addService('late');
+      await Promise.all([sent, antiEntropy.syncChanges()]);
+      expect([...servers.checks.keys()].sort()).toEqual([
+        'service:late',
+        'service:web-1',
+        'service:web-2',
+        'service:web-3',
+      ]);
+      expect(servers.orphans).toEqual([]);
+    }
+  });
+
+  test('many services travel together, but no service twice at once', async () => {
+    const { clock, servers, state, antiEntropy, addService } = setUp();
+    const underWay: string[] = [];
+    let most = 0;
+    servers.call = async (method, request) => {
+      const { Service, Checks } = request as Partial<CallRequest<'Catalog.Register'>>;
+      const id = Service?.ID ?? Checks?.[0]?.ServiceID;
+      if (id !== undefined) {
+        expect(underWay).not.toContain(id);
+        underWay.push(id);
+        most = Math.max(most, underWay.length);
+      }
+      await sleep(clock, 10);
+      if (id !== undefined) underWay.splice(underWay.indexOf(id), 1);
+      return FakeServers.prototype.call.call(servers, method, request) as never;
+    };
+    for (let i = 0; i < 100; i++) addService(`web-${i}`);
+    antiEntropy.start();
+    await clock.advance(25);
+    // What changes meanwhile waits for the round that follows.
+    for (let i = 0; i < 100; i++) state.updateCheck(`service:web-${i}`, 'passing', '');
+    await clock.advance(1_000);
+    expect([...servers.checks.values()].filter(({ Status }) => Status === 'passing')).toHaveLength(100);
+    expect(most).toBeGreaterThan(1);
+    expect(most).toBeLessThan(32);
+  });
+
+  test('as many calls as travel together may wait for its end without a warning', async () => {
+    const { clock, servers, antiEntropy, addService } = setUp();
+    let most = 0;
+    servers.call = async (method, request, signal?: AbortSignal) => {
+      const waiting = sleep(clock, 1_000, signal);
+      most = Math.max(most, getEventListeners(signal!, 'abort').length - getMaxListeners(signal!));
+      await waiting;
+      return FakeServers.prototype.call.call(servers, method, request) as never;
+    };
+    for (let i = 0; i < 100; i++) addService(`web-${i}`);
+    antiEntropy.start();
+    await clock.advance(2_500);
+    expect(most).toBeLessThanOrEqual(0);
+  });
+
+  test('an agent whose calls are limited sends one thing at a time', async () => {
+    const { clock, servers, antiEntropy, addService } = setUp(0, { isLimited: () => true });
+    for (let i = 0; i < 10; i++) addService(`web-${i}`);
+    servers.beforeAnswer = () => sleep(clock, 10);
+    antiEntropy.start();
+    await clock.advance(30 + 45);
+    expect(servers.services.size).toBe(6);
+  });
+
+  test('after a failure no more is begun, and the next round waits for what is under way', async () => {
+    const { clock, servers, state, antiEntropy } = setUp();
+    antiEntropy.start();
+    await clock.advance(1);
+    let isFirst = true;
+    const order: string[] = [];
+    servers.call = async (method, request) => {
+      const { Service } = request as Partial<CallRequest<'Catalog.Register'>>;
+      if (Service !== undefined && isFirst) {
+        isFirst = false;
+        throw new CallError('No cluster leader');
+      }
+      order.push(`${Service?.ID} ${Service?.Port} goes`);
+      await sleep(clock, 60_000);
+      order.push(`${Service?.ID} ${Service?.Port} is there`);
+      return FakeServers.prototype.call.call(servers, method, request) as never;
+    };
+    antiEntropy.pause();
+    const register = (id: string, port: number): void =>
+      state.setService({ service: serviceRecord({ id, name: 'web', port }), token: '', origin: 'api' });
+    for (let i = 0; i < 100; i++) register(`web-${i}`, 80);
+    antiEntropy.resume();
+    await clock.advance(10);
+    const begun = order.length;
+    expect(begun).toBeLessThan(32);
+    register('web-1', 81);
+    await clock.advance(59_000);
+    expect(order).toHaveLength(begun);
+    await clock.advance(600_000);
+    expect(servers.services.size).toBe(100);
+    expect(servers.services.get('web-1')?.Port).toBe(81);
+  });
+
+  test('nothing is sent before the first full sync has asked what is there', async () => {
+    const { clock, servers, antiEntropy, addService } = setUp();
+    addService('web-1');
+    await antiEntropy.syncChanges();
+    expect(servers.calls).toEqual([]);
+    antiEntropy.start();
+    await clock.advance(1);
+    expect(servers.calls.slice(0, 2)).toEqual(['Catalog.NodeServiceList', 'Health.NodeChecks']);
+  });
+
+  test('the node goes first and with the token of the agent, services with theirs or that of users', async () => {
+    const acl = { user: () => 'user', files: () => 'files', agent: () => 'agent', accessorOf: async () => '' };
+    const { clock, servers, state, antiEntropy, addService } = setUp(0, { acl });
+    addService('own', 80, 'own');
+    addService('plain');
+    antiEntropy.start();
+    await clock.advance(1);
+    state.removeService('own');
+    await clock.advance(1);
+    const shown = (servers.requests as Readonly<Record<string, unknown>>[]).map(
+      ({ Token, Service, ServiceID, SkipNodeUpdate }) => [
+        Token,
+        (Service as NodeService | undefined)?.ID ?? ServiceID,
+        SkipNodeUpdate,
+      ],
+    );
+    expect(shown).toEqual([
+      ['agent', undefined, undefined],
+      ['agent', undefined, undefined],
+      ['agent', undefined, false],
+      ['own', 'own', true],
+      ['user', 'plain', true],
+      ['own', 'own', undefined],
+    ]);
+  });
+
+  test('what files define goes with the token for files, its checks in the same call', async () => {
+    const acl = { user: () => 'user', files: () => 'files', agent: () => 'agent', accessorOf: async () => '' };
+    const { clock, servers, state, antiEntropy } = setUp(0, { acl });
+    const service = serviceRecord({ id: 'web', name: 'web', port: 80 });
+    state.setService({ service, token: '', origin: 'file' });
+    for (const { check, definition } of serviceChecks('n1', service, [{ ttlMs: 1000 }])) {
+      state.setCheck({ check, definition, token: '', origin: 'file' });
+    }
+    antiEntropy.start();
+    await clock.advance(1);
+    state.removeService('web');
+    await clock.advance(1);
+    const shown = servers.requests as readonly { readonly Token: string; readonly Checks?: readonly unknown[] }[];
+    expect(shown.slice(3).map(({ Token, Checks }) => [Token, Checks?.length])).toEqual([
+      ['files', 1],
+      ['files', undefined],
+    ]);
+  });
+
+  test('a change there and back while servers are asked is not taken for what they have', async () => {
+    const { clock, servers, antiEntropy, addService } = setUp();
+    addService('web-1', 80);
+    antiEntropy.start();
+    await clock.advance(1);
+    let release = (): void => undefined;
+    servers.beforeAnswer = (method) =>
+      method === 'Catalog.NodeServiceList' ? new Promise((resolve) => (release = resolve)) : Promise.resolve();
+    antiEntropy.serversChanged();
+    await clock.advance(3_000);
+    servers.calls.length = 0;
+    // The answer that is on its way says 80.
+    addService('web-1', 81);
+    await clock.advance(1_000);
+    expect(servers.calls).toEqual([]);
+    addService('web-1', 80);
+    release();
+    await clock.advance(1_000);
+    expect(servers.services.get('web-1')).toMatchObject({ Port: 80 });
+    addService('web-1', 82);
+    await clock.advance(1);
+    expect(servers.services.get('web-1')).toMatchObject({ Port: 82 });
+  });
+
+  test('a change while the one before it is on its way follows at once', async () => {
+    const { clock, servers, state, antiEntropy, addService } = setUp();
+    antiEntropy.start();
+    await clock.advance(1);
+    let release = (): void => undefined;
+    servers.beforeAnswer = () => new Promise((resolve) => (release = resolve));
+    addService('web-1', 80);
+    await clock.advance(1);
+    addService('web-1', 81);
+    state.updateCheck('service:web-1', 'passing', '');
+    servers.beforeAnswer = () => Promise.resolve();
+    release();
+    await clock.advance(1);
+    expect(servers.services.get('web-1')).toMatchObject({ Port: 81 });
+    expect(servers.checks.get('service:web-1')).toMatchObject({ Status: 'passing' });
+  });
+
+  test('what the servers refuse holds nothing else up, is told once and tried with each full sync', async () => {
+    const { clock, servers, antiEntropy, addService, lines } = setUp();
+    servers.refuse = (_, { Service }) =>
+      (Service as NodeService | undefined)?.ID === 'bad' ? 'rpc error making call: Invalid service address' : undefined;
+    addService('bad');
+    addService('good');
+    antiEntropy.start();
+    await clock.advance(1);
+    expect([...servers.services.keys()]).toEqual(['good']);
+    const tries = (): number =>
+      (servers.requests as { readonly Service?: NodeService }[]).filter(({ Service }) => Service?.ID === 'bad').length;
+    expect(tries()).toBe(1);
+    addService('other');
+    await clock.advance(1);
+    expect(tries()).toBe(1);
+    await clock.advance(600_000);
+    expect(tries()).toBeGreaterThan(4);
+    // The same by way of a server that does not lead.
+    servers.refuse = (_, { Service }) =>
+      (Service as NodeService | undefined)?.ID === 'bad'
+        ? 'rpc error making call: rpc error making call: Invalid service address'
+        : undefined;
+    await clock.advance(130_000);
+    expect(lines.filter((line) => line.startsWith('WARN'))).toEqual([
+      'WARN Service registration failed. service=bad error=CallError: rpc error making call: Invalid service address',
+    ]);
+    servers.refuse = () => undefined;
+    await clock.advance(130_000);
+    expect([...servers.services.keys()].toSorted()).toEqual(['bad', 'good', 'other']);
+    expect(lines).toContain('INFO Synced service service=bad');
+  });
+
+  test('what rights do not allow is told once with the accessor, until it works', async () => {
+    const acl = { user: () => '', files: () => '', agent: () => '', accessorOf: async () => 'the accessor' };
+    const { clock, servers, antiEntropy, addService, lines } = setUp(0, { acl });
+    servers.refuse = (method) =>
+      method === 'Catalog.Register' ? 'rpc error making call: Permission denied' : undefined;
+    addService('web-1');
+    antiEntropy.start();
+    await clock.advance(400_000);
+    expect(lines.filter((line) => line.startsWith('WARN'))).toEqual([
+      'WARN Node info update blocked by ACLs node=n1 accessorID=the accessor',
+      'WARN Service registration blocked by ACLs service=web-1 accessorID=the accessor',
+    ]);
+    servers.refuse = () => undefined;
+    await clock.advance(130_000);
+    expect([...servers.services.keys()]).toEqual(['web-1']);
+    servers.refuse = () => 'ACL not found';
+    addService('web-1');
+    await clock.advance(1);
+    expect(lines.at(-1)).toBe('WARN Service registration blocked by ACLs service=web-1 accessorID=the accessor');
+  });
+
+  test('what is taken off goes with the token it was registered with, also when no server was there or it was refused', async () => {
+    const acl = {
+      user: () => 'user',
+      files: () => 'files',
+      agent: () => 'agent',
+      accessorOf: async () => 'the accessor',
+    };
+    const { clock, servers, state, antiEntropy, addService } = setUp(0, { acl });
+    let rights: readonly string[] = ['own', 'user'];
+    servers.refuse = (method, { Token }) =>
+      method === 'Catalog.Deregister' && !rights.includes(Token as string) ? 'Permission denied' : undefined;
+    antiEntropy.start();
+    const node = { check: checkRegistration('n1', undefined, { id: 'node', ttlMs: 1 }).check, definition: undefined };
+    const addAll = async (): Promise<void> => {
+      addService('own', 80, 'own');
+      addService('default');
+      state.setCheck({ ...node, token: 'own', origin: 'api' });
+      await antiEntropy.syncChanges();
+      expect([servers.services.size, servers.checks.size]).toEqual([2, 3]);
+    };
+    const removeAll = async (): Promise<void> => {
+      state.removeService('own');
+      state.removeService('default');
+      state.removeCheck('node');
+      await antiEntropy.syncChanges();
+    };
+    await addAll();
+    await removeAll();
+    expect([servers.services.size, servers.checks.size]).toEqual([0, 0]);
+    // While no server answers.
+    await addAll();
+    servers.down = true;
+    await removeAll();
+    servers.down = false;
+    await clock.advance(60_000);
+    expect([servers.services.size, servers.checks.size]).toEqual([0, 0]);
+    // Refused at first: the token is not forgotten.
+    await addAll();
+    rights = [];
+    await removeAll();
+    expect(servers.services.size).toBe(2);
+    rights = ['own', 'user'];
+    await clock.advance(130_000);
+    expect([servers.services.size, servers.checks.size]).toEqual([0, 0]);
+    // The token has gone: who may write the node may take anything off it.
+    await addAll();
+    rights = ['agent'];
+    await removeAll();
+    expect([servers.services.size, servers.checks.size]).toEqual([0, 0]);
+    expect([state.removedServices.size, state.removedChecks.size]).toEqual([0, 0]);
+  });
+
+  test("while another node has this one's name nothing is registered", async () => {
+    const { clock, servers, antiEntropy, addService } = setUp();
+    servers.refuse = (method) =>
+      method === 'Catalog.Register' ? 'failed inserting node: Error while renaming Node ID: …' : undefined;
+    addService('web-1');
+    antiEntropy.start();
+    await clock.advance(60_000);
+    const registrations = servers.requests.filter((request) => Object.hasOwn(request as object, 'NodeMeta'));
+    expect(registrations.length).toBeGreaterThan(2);
+    expect(registrations.every((request) => !Object.hasOwn(request as object, 'Service'))).toBe(true);
+  });
+
+  test('a check whose service the servers have lost brings it back', async () => {
+    const { clock, servers, state, antiEntropy, addService } = setUp();
+    addService('web-1');
+    antiEntropy.start();
+    await clock.advance(1);
+    servers.services.clear();
+    servers.refuse = (method, { Service }) =>
+      method === 'Catalog.Register' && Service === undefined && !servers.services.has('web-1')
+        ? 'failed inserting check: Missing service registration on node "n1"'
+        : undefined;
+    state.updateCheck('service:web-1', 'passing', 'fine');
+    await clock.advance(1);
+    expect([...servers.services.keys()]).toEqual(['web-1']);
+    expect(servers.checks.get('service:web-1')).toMatchObject({ Status: 'passing' });
+  });
+
+  test('failures are followed by a full sync soon, then less soon; a server that comes back brings it on', async () => {
+    const { clock, servers, antiEntropy, addService } = setUp();
+    antiEntropy.start();
+    await clock.advance(1);
+    servers.down = true;
+    const at = async (untilMs: number): Promise<readonly number[]> => {
+      const times: number[] = [];
+      const startMs = clock.monotonicMs();
+      while (clock.monotonicMs() - startMs < untilMs) {
+        servers.calls.length = 0;
+        await clock.advance(100);
+        if (servers.calls.includes('Health.NodeChecks')) times.push(clock.monotonicMs() - startMs);
+      }
+      return times;
+    };
+    addService('web-1');
+    const times = await at(120_000);
+    const pauses = times.map((time, index) => time - (times[index - 1] ?? 0));
+    expect(pauses[0]).toBeGreaterThanOrEqual(3_000);
+    expect(pauses[0]).toBeLessThanOrEqual(6_100);
+    for (const pause of pauses.slice(3)) {
+      expect(pause).toBeGreaterThanOrEqual(15_000);
+      expect(pause).toBeLessThanOrEqual(30_200);
+    }
+    servers.down = false;
+    antiEntropy.serversChanged();
+    expect((await at(3_100)).length).toBe(1);
+    expect([...servers.services.keys()]).toEqual(['web-1']);
+  });
+
+  test('who registers waits until servers have it, and not for servers that are silent or gone', async () => {
+    const { clock, servers, antiEntropy, addService } = setUp();
+    antiEntropy.start();
+    await clock.advance(1);
+    const settled = (id: string) => {
+      const seen = { done: false };
+      addService(id);
+      void antiEntropy.settled().then(() => (seen.done = true));
+      return seen;
+    };
+    let release = (): void => undefined;
+    servers.beforeAnswer = () => new Promise((resolve) => (release = resolve));
+    const heard = settled('web-1');
+    await clock.advance(1_000);
+    expect(heard.done).toBe(false);
+    release();
+    await clock.advance(0);
+    expect(heard.done).toBe(true);
+
+    const unheard = settled('web-2');
+    await clock.advance(1_999);
+    expect(unheard.done).toBe(false);
+    await clock.advance(1);
+    expect(unheard.done).toBe(true);
+
+    servers.down = true;
+    release();
+    servers.beforeAnswer = async () => undefined;
+    settled('web-3');
+    await clock.advance(0);
+    servers.down = false;
+    servers.beforeAnswer = () => new Promise(() => undefined);
+    const gone = settled('web-4');
+    await clock.advance(0);
+    expect(gone.done).toBe(true);
+  });
+
+  test('after the stop nothing is sent or told', async () => {
+    const { clock, servers, antiEntropy, addService, lines } = setUp();
+    addService('web-1');
+    antiEntropy.start();
+    servers.down = true;
+    antiEntropy.stop();
+    await clock.advance(200_000);
+    addService('web-2');
+    await clock.advance(200_000);
+    expect([servers.calls.filter((call) => call === 'Catalog.Register'), lines]).toEqual([[], []]);
+  });
+
+  test('whatever changes on both sides and whatever is lost on the way, the servers end up with what is here', async () => {
+    const id = fc.constantFrom('a', 'b', 'c');
+    const step = fc.oneof(
+      fc.record({ act: fc.constant('set' as const), id, port: fc.integer({ min: 1, max: 3 }) }),
+      fc.record({ act: fc.constant('remove' as const), id }),
+      fc.record({ act: fc.constant('status' as const), id, status: fc.constantFrom('passing', 'critical') }),
+      fc.record({ act: fc.constant('forge' as const), id, port: fc.integer({ min: 4, max: 6 }) }),
+      fc.record({ act: fc.constant('lose' as const), id }),
+      fc.record({ act: fc.constant('servers changed' as const) }),
+      fc.record({ act: fc.constant('wait' as const), ms: fc.integer({ min: 0, max: 5_000 }) }),
+    );
+    const fate = fc.constantFrom('served', 'served', 'slow', 'refused', 'lost');
+    await fc.assert(
+      fc.asyncProperty(fc.array(step, { maxLength: 30 }), fc.array(fate, { maxLength: 40 }), async (steps, fates) => {
+        const { clock, servers, state, antiEntropy, addService } = setUp();
+        const left = [...fates];
+        servers.refuse = () => (left[0] === 'refused' ? (left.shift(), 'No cluster leader') : undefined);
+        servers.beforeAnswer = async () => {
+          const next = left.shift();
+          if (next === 'slow') await new Promise<void>((resolve) => clock.after(2_000, resolve));
+          // It was done, and nobody hears of it.
+          if (next === 'lost') throw new Error('rpc error making call: EOF');
+        };
+        antiEntropy.start();
+        for (const each of steps) {
+          if (each.act === 'set') addService(each.id, each.port);
+          else if (each.act === 'remove') state.removeService(each.id);
+          else if (each.act === 'status') state.updateCheck(`service:${each.id}`, each.status, '');
+          else if (each.act === 'forge') {
+            servers.services.set(each.id, serviceRecord({ id: each.id, name: 'web', port: each.port }));
+          } else if (each.act === 'lose') servers.services.delete(each.id);
+          else if (each.act === 'servers changed') antiEntropy.serversChanged();
+          else await clock.advance(each.ms);
+        }
+        await clock.advance(600_000);
+        const view = (services: Iterable<NodeService>, checks: Iterable<HealthCheck>): unknown => [
+          [...services].map(({ ID, Port }) => `${ID} ${Port}`).toSorted(),
+          [...checks].map(({ CheckID, Status }) => `${CheckID} ${Status}`).toSorted(),
+        ];
+        expect(view(servers.services.values(), servers.checks.values())).toEqual(
+          view(state.serviceRecords.values(), state.checkRecords.values()),
+        );
+        antiEntropy.stop();
+      }),
+      { numRuns: 200 },
+    );
+  });
+
+  test.each([
+    [1, 1],
+    [128, 1],
+    [129, 2],
+    [256, 2],
+    [512, 3],
+    [8192, 7],
+  ])('with %i members intervals are stretched by %i', (members, factor) => {
+    expect(scaleFactor(members)).toBe(factor);
+  });
+
+  test('missing, null and empty are the same; order matters', () => {
+    expect(sameValue({ a: null, b: [] }, {})).toBe(true);
+    expect(sameValue({ a: ['x', 'y'] }, { a: ['y', 'x'] })).toBe(false);
+    expect(sameValue({ a: { Port: 1 } }, { a: { Port: 2 } })).toBe(false);
+  });
+});
+
+describe('beside servers of newer Consul', () => {
+  const virtual = { 'consul-virtual': { Address: '240.0.0.1', Port: 80 } };
+
+  test('an address that they give to a service is taken over, and nothing is sent again', async () => {
+    const { clock, servers, state, antiEntropy, addService } = setUp();
+    addService('web-1');
+    antiEntropy.start();
+    await clock.advance(1);
+    const stored = servers.services.get('web-1')!;
+    servers.services.set('web-1', { ...stored, TaggedAddresses: { ...stored.TaggedAddresses, ...virtual } });
+    servers.calls.length = 0;
+    antiEntropy.start();
+    await clock.advance(1);
+    expect(servers.calls).toEqual(['Catalog.NodeServiceList', 'Health.NodeChecks']);
+    expect(state.serviceRecords.get('web-1')?.TaggedAddresses).toEqual({ ...stored.TaggedAddresses, ...virtual });
+  });
+
+  test.each([
+    'rate limit exceeded, try again later or against a different server',
+    'rate limit exceeded for operation that can only be performed by the leader, try again later',
+  ])('a registration that they refuse with "%s" comes again soon', async (refusal) => {
+    const { clock, servers, antiEntropy, addService } = setUp();
+    antiEntropy.start();
+    await clock.advance(1);
+    servers.refuse = (method) => (method === 'Catalog.Register' ? `rpc error making call: ${refusal}` : undefined);
+    addService('web-1');
+    await clock.advance(1);
+    expect(servers.services.size).toBe(0);
+    servers.refuse = () => undefined;
+    await clock.advance(6_000);
+    expect([...servers.services.keys()]).toEqual(['web-1']);
+  });
+
+  test('an address that somebody else gave it is put right', async () => {
+    const { clock, servers, antiEntropy, addService } = setUp();
+    addService('web-1');
+    antiEntropy.start();
+    await clock.advance(1);
+    const stored = servers.services.get('web-1')!;
+    servers.services.set('web-1', { ...stored, TaggedAddresses: { lan: { Address: '192.0.2.9', Port: 1 } } });
+    antiEntropy.start();
+    await clock.advance(1);
+    expect(servers.services.get('web-1')).toEqual(stored);
+  });
+
+  const member = (build: string): Member => ({
+    Name: 's1',
+    Addr: '192.0.2.1',
+    Port: 8301,
+    Tags: { role: 'consul', dc: 'dc1', port: '8300', vsn: '2', raft_vsn: '3', build },
+    Status: memberStatus.alive,
+    ProtocolMin: 1,
+    ProtocolMax: 5,
+    ProtocolCur: 2,
+    DelegateMin: 2,
+    DelegateMax: 5,
+    DelegateCur: 4,
+  });
+
+  test.each([
+    ['1.8.7', false],
+    ['1.8.7:portolan', false],
+    ['1.9.0', true],
+    ['1.22.0:abcdef12', true],
+    ['2.1.0', true],
+  ])('of build %s: the node has its version: %s', async (build, isSent) => {
+    const holder: { antiEntropy?: AntiEntropy } = {};
+    const meta = new NodeMeta({
+      given: () => ({ rack: 'a' }),
+      version: '1.8.7',
+      onChange: () => holder.antiEntropy?.nodeInfoChanged(),
+    });
+    const { clock, servers, antiEntropy } = setUp(0, { node: () => ({ ...identity, Meta: meta.current }) });
+    holder.antiEntropy = antiEntropy;
+    antiEntropy.start();
+    await clock.advance(1);
+    meta.membersChanged([member(build)]);
+    await clock.advance(1);
+    const expected = { rack: 'a', 'consul-network-segment': '', ...(isSent ? { 'consul-version': '1.8.7' } : {}) };
+    expect(servers.node.Meta).toEqual(expected);
+    servers.calls.length = 0;
+    // The last newer server leaves, or comes again: nothing changes.
+    meta.membersChanged([member('1.8.7')]);
+    meta.membersChanged([member(build)]);
+    antiEntropy.start();
+    await clock.advance(1);
+    expect(servers.calls).toEqual(['Catalog.NodeServiceList', 'Health.NodeChecks']);
+  });
+});
+
+describe('one item that cannot be synced', () => {
+  test('does not delay the others when its failure looks like an outage', async () => {
+    const { clock, servers, state, antiEntropy, addService } = setUp(0, { isLimited: () => true });
+    servers.refuse = (_, { Service }) =>
+      (Service as NodeService | undefined)?.ID === 'bad' ? 'No cluster leader' : undefined;
+    antiEntropy.start();
+    addService('bad');
+    addService('good');
+    await clock.advance(7000);
+    state.updateCheck('service:good', 'warning', 'slow');
+    await antiEntropy.syncChanges();
+    expect(servers.checks.get('service:good')?.Status).toBe('warning');
+    servers.refuse = () => undefined;
+    await clock.advance(31_000);
+    expect(servers.services.has('bad')).toBe(true);
+  });
+
+  test('does not take its checks with it when the catalog holds an earlier version', async () => {
+    const { clock, servers, state, antiEntropy, addService } = setUp();
+    antiEntropy.start();
+    addService('web-1');
+    await clock.advance(1);
+    servers.refuse = (_, { Service }) => (Service === undefined ? undefined : 'invalid service');
+    addService('web-1', 81);
+    state.updateCheck('service:web-1', 'warning', 'slow');
+    await antiEntropy.syncChanges();
+    expect(servers.checks.get('service:web-1')?.Status).toBe('warning');
+  });
+});
+
+test('a service that is registered again before its removal is sent loses its old checks', async () => {
+  const { clock, servers, state, antiEntropy, addService } = setUp();
+  antiEntropy.start();
+  addService('web-1');
+  await clock.advance(1);
+  state.removeService('web-1');
+  state.setService({ service: serviceRecord({ id: 'web-1', name: 'web' }), token: '', origin: 'api' });
+  await antiEntropy.syncChanges();
+  expect([...servers.services.keys()]).toEqual(['web-1']);
+  expect([...servers.checks.keys()]).toEqual([]);
+});

@@ -1,0 +1,42 @@
+import { describe, expect, test } from 'vitest';
+import { serviceRecord } from '../../../../src/agent/local/definitions.ts';
+import { registrationAdvice } from '../../../../src/agent/local/registration-warnings.ts';
+import type { ServiceDefinition } from '../../../../src/model/index.ts';
+
+const told = (definition: Partial<ServiceDefinition>, before?: Partial<ServiceDefinition>): string[] =>
+  registrationAdvice(
+    serviceRecord({ name: 'web', ...definition }),
+    before === undefined ? undefined : serviceRecord({ name: 'web', ...before }),
+  ).map(({ message, fields }) => `${message}: ${JSON.stringify(fields)}`);
+
+describe('a service that nobody will find or reach is registered with a warning', () => {
+  test.each([
+    [{ name: 'com.acme.sales' }, /^Service name will not be discoverable via DNS: .*"com\.acme\.sales"/],
+    [{ name: 'my svc' }, /^Service name will not be discoverable via DNS/],
+    [{ tags: ['blue', ' green'] }, /^Service tag will not be discoverable via DNS: .*" green"/],
+    [{ port: 70_000 }, /^Service port does not exist.*70000.*65535/],
+    [{ port: -1 }, /^Service port does not exist/],
+    [{ address: 'http://host:80' }, /^Service address will not be found.*the port goes into Port/],
+    [{ address: 'host:80' }, /^Service address will not be found/],
+    [{ taggedAddresses: { wan: { Address: 'http://x', Port: 1 } } }, /^Service tagged address wan will not be found/],
+  ])('%j', (definition, text) => {
+    expect(told(definition)).toEqual([expect.stringMatching(text)]);
+  });
+
+  test.each([
+    { name: 'under_score' },
+    { name: 'co:lon' },
+    { tags: ['v1.0', 'urlprefix-/shop', 'traefik.enable=true'] },
+    { address: '::1', port: 65_535 },
+    { address: 'db.example.com' },
+    { address: '/run/app.sock' },
+  ])('%j is in order', (definition) => {
+    expect(told(definition)).toEqual([]);
+  });
+
+  test('it is said when it is new, not at each registration', () => {
+    const odd = { tags: [' green'], port: 70_000 };
+    expect(told(odd, odd)).toEqual([]);
+    expect(told({ ...odd, port: 70_001 }, odd)).toHaveLength(1);
+  });
+});

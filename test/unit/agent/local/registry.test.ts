@@ -1,0 +1,547 @@
+import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { createAliasSource } from '../../../../src/agent/local/alias-source.ts';
+import { AntiEntropy } from '../../../../src/agent/local/anti-entropy.ts';
+import { serviceChecks, serviceRecord } from '../../../../src/agent/local/definitions.ts';
+import { LocalState } from '../../../../src/agent/local/local-state.ts';
+import { Persistence } from '../../../../src/agent/local/persistence.ts';
+import { createLocalBackend } from '../../../../src/agent/local/registrator-backend.ts';
+import { Registry } from '../../../../src/agent/local/registry.ts';
+import { createChecks } from '../../../../src/checks/index.ts';
+import type { Metrics, ProcessRunner } from '../../../../src/interfaces/index.ts';
+import type { NamedCaller } from '../../../../src/model/index.ts';
+import { createServer, MemoryLog } from '../../../../src/server/index.ts';
+import { StateStore } from '../../../../src/state/index.ts';
+import { BusyClock } from '../../../helpers/busy-clock.ts';
+import { silentLogger } from '../../../helpers/logger.ts';
+import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
+import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
+
+const noMetrics: Metrics = { count() {}, gauge() {}, sample() {} };
+const noProcesses: ProcessRunner = {
+  run: async () => ({ exitCode: 0, signal: null, output: new Uint8Array(), outputBytesTotal: 0, timedOut: false }),
+};
+const api = { token: '', replaceExistingChecks: false, origin: 'api' } as const;
+
+/** An agent's registry in front of a real single server, all on one virtual clock. */
+function build(clock: VirtualClock, files: MemoryFiles, scripts = { fromApi: false, fromFiles: true }) {
+  const random = new SeededRandom(3);
+  const store = new StateStore();
+  const log = new MemoryLog({ store, address: '127.0.0.1:8300', clock, metrics: noMetrics });
+  const server = createServer({
+    datacenter: 'dc1',
+    nodeName: 'n1',
+    nodeId: '00000000-0000-4000-8000-000000000001',
+    address: '127.0.0.1',
+    serverPort: 8300,
+    version: '1.8.7',
+    clock,
+    random,
+    logger: silentLogger,
+    metrics: noMetrics,
+    store,
+    log,
+  });
+  const holder: { sync?: () => void; registry?: Registry } = {};
+  const state = new LocalState({
+    clock,
+    random,
+    options: { checkUpdateIntervalMs: 0, discardCheckOutput: false },
+    onDirty: () => holder.sync?.(),
+  });
+  const caller: NamedCaller = server.caller;
+  const checks = createChecks({
+    clock,
+    random,
+    logger: silentLogger,
+    metrics: noMetrics,
+    processRunner: noProcesses,
+    docker: () => undefined,
+    aliasSource: createAliasSource({ state, caller, datacenter: 'dc1', clock }),
+    onStatus: (id, status, output) => holder.registry?.checkSays(id, status, output),
+  });
+  const antiEntropy = new AntiEntropy({
+    state,
+    caller,
+    node: () => ({
+      ID: '00000000-0000-4000-8000-000000000001',
+      Node: 'n1',
+      Address: '127.0.0.1',
+      Datacenter: 'dc1',
+      TaggedAddresses: {},
+      Meta: {},
+    }),
+    clock,
+    random,
+    logger: silentLogger,
+    memberCount: () => 1,
+  });
+  holder.sync = () => antiEntropy.trigger();
+  antiEntropy.start();
+  const registry = new Registry({
+    state,
+    checks,
+    antiEntropy,
+    persistence: new Persistence({ files, clock, logger: silentLogger }),
+    clock,
+    logger: silentLogger,
+    options: {
+      nodeName: 'n1',
+      scripts,
+      sidecarPorts: { min: 21_000, max: 21_001 },
+    },
+  });
+  holder.registry = registry;
+  const catalog = async (service: string) =>
+    (await caller.call('Health.ServiceNodes', { Datacenter: 'dc1', ServiceName: service })).Nodes;
+  return { server, state, registry, catalog };
+}
+
+describe('the registry', () => {
+  let clock: VirtualClock;
+  let files: MemoryFiles;
+  let agent: ReturnType<typeof build>;
+
+  beforeEach(async () => {
+    clock = new VirtualClock();
+    files = new MemoryFiles();
+    agent = build(clock, files);
+    await agent.server.start();
+  });
+
+  test('what is registered is in the catalog when the call returns', async () => {
+    await agent.registry.registerService(
+      { name: 'web', port: 80, address: '10.0.0.1', checks: [{ ttlMs: 10_000 }] },
+      api,
+    );
+    const [entry] = await agent.catalog('web');
+    expect(entry!.Service).toMatchObject({
+      ID: 'web',
+      Port: 80,
+      TaggedAddresses: { lan_ipv4: { Address: '10.0.0.1', Port: 80 }, wan_ipv4: { Address: '10.0.0.1', Port: 80 } },
+    });
+    expect(entry!.Checks.map(({ CheckID, Status }) => [CheckID, Status])).toContainEqual(['service:web', 'critical']);
+  });
+
+  test('a change looks at none of the other services and checks', async () => {
+    let looks = 0;
+    const counted = <T extends object>(record: T): T =>
+      new Proxy(record, {
+        get(target, field): unknown {
+          looks++;
+          return Reflect.get(target, field);
+        },
+      });
+    await agent.registry.registerService({ name: 'web', port: 80, checks: [{ ttlMs: 10_000 }] }, api);
+    for (let at = 0; at < 100; at++) {
+      const service = serviceRecord({ name: `other-${at}`, port: 80 });
+      agent.state.setService({ service: counted(service), token: '', origin: 'api' });
+      const [check] = serviceChecks('n1', service, [{ ttlMs: 10_000 }]);
+      agent.state.setCheck({ check: counted(check!.check), definition: undefined, token: '', origin: 'api' });
+    }
+    await agent.registry.registerService({ name: 'last' }, api);
+    expect(looks).toBeGreaterThan(100);
+    looks = 0;
+    await agent.registry.registerService({ name: 'api', port: 81, connect: { sidecarService: {} } }, api);
+    await agent.registry.updateTtlCheck('service:web', 'passing', 'well');
+    await agent.registry.deregisterService('web');
+    expect(looks).toBe(0);
+  });
+
+  test('several checks without IDs are numbered by position', async () => {
+    await agent.registry.registerService(
+      { name: 'web', checks: [{ ttlMs: 1 }, { ttlMs: 1, id: 'own' }, { ttlMs: 1 }] },
+      api,
+    );
+    expect([...agent.state.checkIdsOf('web')]).toEqual(['service:web:1', 'own', 'service:web:3']);
+  });
+
+  test('a second registration keeps status and output', async () => {
+    const definition = { name: 'web', checks: [{ ttlMs: 10_000 }] };
+    await agent.registry.registerService(definition, api);
+    await agent.registry.updateTtlCheck('service:web', 'passing', 'fine');
+    await agent.registry.registerService({ ...definition, port: 81 }, api);
+    expect(agent.state.checkRecords.get('service:web')).toMatchObject({ Status: 'passing', Output: 'fine' });
+  });
+
+  test.each([
+    ['TTL', { ttlMs: 600_000 }],
+    ['HTTP', { http: 'http://127.0.0.1:1/', intervalMs: 600_000 }],
+    ['TCP', { tcp: '127.0.0.1:1', intervalMs: 600_000 }],
+    ['gRPC', { grpc: '127.0.0.1:1', intervalMs: 600_000 }],
+    ['exec', { dockerContainerId: 'c', scriptArgs: ['true'], intervalMs: 600_000 }],
+  ])('a failing %s check stays so through registrations with a status, reloads and a restart', async (_type, kind) => {
+    agent = build(clock, files, { fromApi: true, fromFiles: true });
+    await agent.server.start();
+    const check = { ...kind, status: 'passing' };
+    const service = { name: 'web', checks: [{ ...check, id: 'own' }] };
+    const definitions = [{ name: 'filed', checks: [{ ...check, id: 'filed' }] }];
+    const registerAll = async ({ registry }: typeof agent): Promise<void> => {
+      await registry.registerService(service, api);
+      await registry.registerCheck({ ...check, id: 'node', name: 'node' }, api);
+    };
+    const statuses = ({ state }: typeof agent) =>
+      ['own', 'node', 'filed'].map((id) => [state.checkRecords.get(id)!.Status, state.checkRecords.get(id)!.Output]);
+    await agent.registry.replaceFileDefinitions(definitions, []);
+    await registerAll(agent);
+    expect(statuses(agent).map(([status]) => status)).toEqual(['passing', 'passing', 'passing']);
+    for (const id of ['own', 'node', 'filed']) {
+      if ('ttlMs' in kind) await agent.registry.updateTtlCheck(id, 'critical', 'dead');
+      else agent.registry.checkSays(id, 'critical', 'dead');
+    }
+    const dead = Array.from({ length: 3 }, () => ['critical', 'dead']);
+    await registerAll(agent);
+    expect(statuses(agent)).toEqual(dead);
+    await agent.registry.replaceFileDefinitions(definitions, []);
+    expect(statuses(agent)).toEqual(dead);
+    expect((await agent.catalog('web'))[0]!.Checks.find(({ CheckID }) => CheckID === 'own')!.Status).toBe('critical');
+    for (let restarts = 0; restarts < 2; restarts++) {
+      agent = build(clock, files, { fromApi: true, fromFiles: true });
+      await agent.server.start();
+      await agent.registry.restore(definitions, []);
+      expect(statuses(agent)).toEqual(dead);
+    }
+    await registerAll(agent);
+    expect(statuses(agent)).toEqual(dead);
+    // Registered anew after it was taken off, it begins as its definition says.
+    await agent.registry.deregisterCheck('node');
+    await registerAll(agent);
+    expect(agent.state.checkRecords.get('node')!.Status).toBe('passing');
+  });
+
+  test('checks that are not given any more stay, or go with replace-existing-checks', async () => {
+    await agent.registry.registerService(
+      {
+        name: 'web',
+        checks: [
+          { ttlMs: 1, id: 'a' },
+          { ttlMs: 1, id: 'b' },
+        ],
+      },
+      api,
+    );
+    await agent.registry.registerService({ name: 'web', checks: [{ ttlMs: 1, id: 'b' }] }, api);
+    expect([...agent.state.checkIdsOf('web')]).toEqual(['a', 'b']);
+    await agent.registry.registerService(
+      { name: 'web', checks: [{ ttlMs: 1, id: 'b' }] },
+      { ...api, replaceExistingChecks: true },
+    );
+    expect([...agent.state.checkIdsOf('web')]).toEqual(['b']);
+    expect((await agent.catalog('web'))[0]!.Checks.map(({ CheckID }) => CheckID)).not.toContain('a');
+  });
+
+  test.each([
+    [{ name: '' }, 400, 'Missing service name'],
+    [{ name: 'x', address: '0.0.0.0' }, 400, 'Invalid service address'],
+    [{ name: 'x', checks: [{ intervalMs: 1, ttlMs: 1 }] }, 400, 'Interval and TTL cannot both be specified'],
+    [
+      { name: 'x', checks: [{ scriptArgs: ['true'], intervalMs: 1 }] },
+      500,
+      'Scripts are disabled on this agent from remote calls',
+    ],
+  ])('%j is refused and nothing changes', async (definition, statusCode, text) => {
+    await expect(agent.registry.registerService(definition, api)).rejects.toMatchObject({
+      statusCode,
+      message: expect.stringContaining(text) as string,
+    });
+    expect(agent.state.services.size).toBe(0);
+    expect(files.files.size).toBe(0);
+  });
+
+  test('a check for a service that is not there is refused', async () => {
+    await expect(agent.registry.registerCheck({ name: 'c', ttlMs: 1, serviceId: 'none' }, api)).rejects.toMatchObject({
+      statusCode: 500,
+      message: 'ServiceID "none" does not exist',
+    });
+  });
+
+  test('a sidecar gets a port of the range, comes back with it, and goes with its service', async () => {
+    const definition = { name: 'web', port: 80, connect: { sidecarService: {} } };
+    await agent.registry.registerService(definition, api);
+    await agent.registry.registerService({ ...definition, name: 'api' }, api);
+    expect(agent.state.serviceRecords.get('web-sidecar-proxy')).toMatchObject({ Port: 21_000, Kind: 'connect-proxy' });
+    expect(agent.state.serviceRecords.get('api-sidecar-proxy')!.Port).toBe(21_001);
+    await agent.registry.registerService(definition, api);
+    expect(agent.state.serviceRecords.get('web-sidecar-proxy')!.Port).toBe(21_000);
+    await expect(agent.registry.registerService({ ...definition, name: 'third' }, api)).rejects.toThrow(
+      'no free ports between 21000 and 21001',
+    );
+    await agent.registry.deregisterService('web');
+    expect([...agent.state.services.keys()]).toEqual(['api', 'api-sidecar-proxy']);
+  });
+
+  test('maintenance is a critical check, for a service and for the node', async () => {
+    await agent.registry.registerService({ name: 'web' }, api);
+    await agent.registry.setServiceMaintenance('web', true, 'upgrade', '');
+    await agent.registry.setNodeMaintenance(true, '', '');
+    expect(agent.state.checkRecords.get('_service_maintenance:web')).toMatchObject({
+      Status: 'critical',
+      Notes: 'upgrade',
+      Type: 'maintenance',
+    });
+    expect(agent.state.checkRecords.get('_node_maintenance')!.Notes).toContain('no reason was provided');
+    await agent.registry.setServiceMaintenance('web', false, '', '');
+    await agent.registry.setNodeMaintenance(false, '', '');
+    expect(agent.state.checks.size).toBe(0);
+    await expect(agent.registry.setServiceMaintenance('none', true, '', '')).rejects.toMatchObject({ statusCode: 404 });
+  });
+
+  test('a service that was critical for too long is removed', async () => {
+    agent.registry.start();
+    await agent.registry.registerService(
+      { name: 'web', checks: [{ ttlMs: 1_000, deregisterCriticalServiceAfterMs: 1_000 }] },
+      api,
+    );
+    await clock.advance(60_000);
+    expect(agent.state.services.has('web')).toBe(true);
+    await clock.advance(30_001);
+    expect(agent.state.services.has('web')).toBe(false);
+    expect(await agent.catalog('web')).toEqual([]);
+  });
+
+  test('registrations and what their checks said survive a restart; a check that said nothing begins critical', async () => {
+    await agent.registry.registerService(
+      {
+        name: 'web',
+        port: 80,
+        checks: [
+          { id: 't', ttlMs: 60_000 },
+          { id: 'h', http: 'http://127.0.0.1:1/', intervalMs: 100_000 },
+          { id: 'ill', http: 'http://127.0.0.1:1/', intervalMs: 100_000 },
+          { id: 'silent', http: 'http://127.0.0.1:1/', intervalMs: 100_000 },
+        ],
+      },
+      { ...api, token: 'secret' },
+    );
+    await agent.registry.updateTtlCheck('t', 'passing', 'fine');
+    agent.registry.checkSays('h', 'passing', 'ok');
+    agent.registry.checkSays('ill', 'critical', 'refused');
+    await agent.registry.setServiceMaintenance('web', true, 'upgrade', '');
+    const next = build(clock, files);
+    await next.server.start();
+    await next.registry.restore();
+    expect(next.state.services.get('web')!.token).toBe('secret');
+    expect(next.state.checkRecords.get('t')).toMatchObject({ Status: 'passing', Output: 'fine' });
+    expect(next.state.checkRecords.get('h')).toMatchObject({ Status: 'passing', Output: 'ok' });
+    expect(next.state.checkRecords.get('ill')).toMatchObject({ Status: 'critical', Output: 'refused' });
+    expect(next.state.checkRecords.get('silent')!.Status).toBe('critical');
+    expect(next.state.checkRecords.get('_service_maintenance:web')).toMatchObject({
+      Status: 'critical',
+      Notes: 'upgrade',
+    });
+    // The TTL runs on from where it was.
+    await clock.advance(61_000);
+    expect(next.state.checkRecords.get('t')!.Status).toBe('critical');
+  });
+
+  test('file definitions replace each other, and leave the others alone', async () => {
+    await agent.registry.registerService({ name: 'by-api' }, api);
+    await agent.registry.replaceFileDefinitions([{ name: 'a' }, { name: 'b' }], [{ name: 'node-check', ttlMs: 1_000 }]);
+    await agent.registry.replaceFileDefinitions([{ name: 'b' }], []);
+    expect([...agent.state.services.keys()].sort()).toEqual(['b', 'by-api']);
+    expect(agent.state.checks.size).toBe(0);
+  });
+
+  test('others have their turn while many file definitions are exchanged', async () => {
+    // What needs no turn of the event loop is done before time goes on.
+    const real = new VirtualClock({ drain: () => new Promise((resolve) => setImmediate(resolve)) });
+    const now = real.monotonicMs.bind(real);
+    let looks = 0;
+    vi.spyOn(real, 'monotonicMs').mockImplementation(() => now() + looks++);
+    const { registry, state } = build(real, files);
+    const seen = new Set<number>();
+    let isDone = false;
+    const others = (): void => {
+      seen.add(state.services.size);
+      if (!isDone) real.after(0, others);
+    };
+    others();
+    const services = Array.from({ length: 200 }, (_, at) => ({ name: `s${at}` }));
+    const exchanged = registry.replaceFileDefinitions(services, []).then(() => (isDone = true));
+    await real.advanceUntil(() => isDone, 60_000);
+    await exchanged;
+    expect(seen.size).toBeGreaterThan(20);
+  });
+
+  test('others have their turn while a reload finds out that many services are none of its own', async () => {
+    const busy = new BusyClock();
+    const { registry } = build(busy, new MemoryFiles());
+    for (let at = 0; at < 2_000; at++) await registry.registerService({ name: `s${at}` }, api);
+    const before = busy.turns;
+    await registry.replaceFileDefinitions([], []);
+    expect(busy.turns - before).toBeGreaterThan(2);
+  });
+
+  test('a reload that changes nothing keeps the status of every check, and checks that came by the API', async () => {
+    const services = [{ name: 'web', port: 80, connect: { sidecarService: {} } }];
+    const checks = [{ id: 'own', name: 'own', serviceId: 'web', ttlMs: 60_000 }];
+    await agent.registry.replaceFileDefinitions(services, checks);
+    await agent.registry.registerCheck({ id: 'added', name: 'added', serviceId: 'web', ttlMs: 60_000 }, api);
+    await agent.registry.updateTtlCheck('own', 'passing', 'fine');
+    const sidecarChecks = [...agent.state.checkIdsOf('web-sidecar-proxy')];
+    for (const id of sidecarChecks) agent.state.updateCheck(id, 'passing', '');
+    await agent.registry.replaceFileDefinitions(services, checks);
+    expect(agent.state.checkRecords.get('own')?.Status).toBe('passing');
+    expect(agent.state.checks.has('added')).toBe(true);
+    expect(sidecarChecks.map((id) => agent.state.checkRecords.get(id)?.Status)).toEqual(['passing', 'passing']);
+  });
+
+  test('a reload leaves alone what is as it was, and brings back what the servers have lost', async () => {
+    const services = () => [{ name: 'web', port: 80, checks: [{ ttlMs: 60_000 }] }];
+    await agent.registry.replaceFileDefinitions(services(), []);
+    await clock.advance(1);
+    const before = [agent.state.services.get('web'), agent.state.checks.get('service:web')];
+    let changes = 0;
+    agent.state.onChange(() => changes++);
+    await agent.server.caller.call('Catalog.Deregister', { Datacenter: 'dc1', Node: 'n1', ServiceID: 'web' });
+    expect(await agent.catalog('web')).toEqual([]);
+    await agent.registry.replaceFileDefinitions(services(), []);
+    await clock.advance(1);
+    expect([agent.state.services.get('web'), agent.state.checks.get('service:web')]).toEqual(before);
+    expect(changes).toBe(0);
+    expect((await agent.catalog('web'))[0]!.Checks.map(({ CheckID }) => CheckID)).toContain('service:web');
+    await agent.registry.replaceFileDefinitions([{ name: 'web', port: 81 }], []);
+    await clock.advance(1);
+    expect(await agent.catalog('web')).toMatchObject([{ Service: { Port: 81 }, Checks: [{ CheckID: 'serfHealth' }] }]);
+  });
+
+  test('a reload sends new tags, though the catalog may override them', async () => {
+    const service = { name: 'web', enableTagOverride: true };
+    await agent.registry.replaceFileDefinitions([{ ...service, tags: ['a'] }], []);
+    await clock.advance(1);
+    await agent.registry.replaceFileDefinitions([{ ...service, tags: ['b'] }], []);
+    await clock.advance(1);
+    expect(await agent.catalog('web')).toMatchObject([{ Service: { Tags: ['b'] } }]);
+  });
+
+  test('a reload removes a check and a sidecar that the files do not define any more', async () => {
+    await agent.registry.registerService({ name: 'by-api' }, api);
+    const checks = [
+      { id: 'a', name: 'a', serviceId: 'web', ttlMs: 60_000 },
+      { id: 'b', name: 'b', serviceId: 'by-api', ttlMs: 60_000 },
+    ];
+    await agent.registry.replaceFileDefinitions([{ name: 'web', connect: { sidecarService: {} } }], checks);
+    await agent.registry.replaceFileDefinitions([{ name: 'web' }], []);
+    expect([...agent.state.services.keys()].sort()).toEqual(['by-api', 'web']);
+    expect([...agent.state.checks.keys()]).toEqual([]);
+  });
+
+  test('of two reloads at once the later one counts', async () => {
+    await Promise.all([
+      agent.registry.replaceFileDefinitions([{ name: 'c' }, { name: 'gone' }], []),
+      agent.registry.replaceFileDefinitions([{ name: 'c' }], []),
+    ]);
+    expect([...agent.state.services.keys()]).toEqual(['c']);
+  });
+
+  test('a bad file definition changes nothing at all', async () => {
+    await agent.registry.replaceFileDefinitions([{ name: 'a' }], []);
+    await expect(
+      agent.registry.replaceFileDefinitions([{ name: 'b' }, { name: 'c', checks: [{ intervalMs: 1, ttlMs: 1 }] }], []),
+    ).rejects.toThrow('Failed to register service "c"');
+    expect([...agent.state.services.keys()]).toEqual(['a']);
+  });
+
+  test('a tagged address of the wrong family in a file changes nothing either', async () => {
+    await agent.registry.replaceFileDefinitions([{ name: 'a' }], []);
+    const bad = { name: 'b', taggedAddresses: { lan_ipv4: { Address: '::1', Port: 1 } } };
+    await expect(agent.registry.replaceFileDefinitions([bad], [])).rejects.toThrow('must be a valid ipv4 address');
+    expect([...agent.state.services.keys()]).toEqual(['a']);
+  });
+
+  test('an alias check follows its service', async () => {
+    await agent.registry.registerService({ name: 'web', checks: [{ id: 't', ttlMs: 600_000 }] }, api);
+    await agent.registry.registerService({ name: 'proxy', checks: [{ id: 'alias', aliasService: 'web' }] }, api);
+    expect(agent.state.checkRecords.get('alias')!.Status).toBe('critical');
+    await agent.registry.updateTtlCheck('t', 'passing', '');
+    await clock.advance(1);
+    expect(agent.state.checkRecords.get('alias')).toMatchObject({ Status: 'passing', Output: 'All checks passing.' });
+  });
+
+  test("the registrator's docker checks survive a restart where the API may not register any", async () => {
+    const backend = createLocalBackend(agent.state, agent.registry);
+    await backend.register({
+      id: 'h:c:80',
+      name: 'web',
+      meta: { 'portolan-engine': 'e', 'portolan-container': 'c', 'portolan-port': '80/tcp' },
+      checks: [{ id: 'd', dockerContainerId: 'c', scriptArgs: ['true'], intervalMs: 10_000 }],
+    });
+    const next = build(clock, files);
+    await next.server.start();
+    await next.registry.restore();
+    expect(next.state.checkRecords.get('d')?.Status).toBe('critical');
+  });
+
+  test('the first check of a container runs at once, also where a registrator beside the agent brings it', async () => {
+    const { registry, state } = build(clock, files, { fromApi: true, fromFiles: true });
+    const register = (name: string, meta: Readonly<Record<string, string>>): Promise<void> => {
+      const checks = [{ id: name, dockerContainerId: 'c', scriptArgs: ['true'], intervalMs: 10_000 }];
+      return registry.registerService({ name, meta, checks }, api);
+    };
+    await register('container', { 'portolan-engine': 'e', 'portolan-container': 'c', 'portolan-port': '80/tcp' });
+    await register('other', {});
+    await clock.advance(0);
+    expect(state.checkRecords.get('container')?.Output).toContain('no Docker engine');
+    expect(state.checkRecords.get('other')?.Output).toBe('');
+  });
+
+  test("the registrator's backend reads what it wrote", async () => {
+    const backend = createLocalBackend(agent.state, agent.registry);
+    await backend.register({
+      id: 'h:c:80',
+      name: 'web',
+      port: 80,
+      tags: ['a'],
+      meta: { k: 'v' },
+      checks: [{ id: 't', ttlMs: 60_000 }],
+    });
+    await backend.setCheckStatus('t', 'passing', 'healthy');
+    expect((await backend.list()).get('h:c:80')).toEqual({
+      id: 'h:c:80',
+      isFromFile: false,
+      name: 'web',
+      address: '',
+      port: 80,
+      tags: ['a'],
+      meta: { k: 'v' },
+      checks: new Map([['t', { status: 'passing', output: 'healthy', type: 'ttl' }]]),
+    });
+    await backend.deregister('h:c:80');
+    expect((await backend.list()).size).toBe(0);
+  });
+});
+
+describe('a disk that takes nothing', () => {
+  const full = (): Promise<never> => Promise.reject(new Error('ENOSPC: no space left on device, write'));
+  const text = 'a registration could not be saved in the data directory: ENOSPC: no space left on device, write';
+
+  test('is told to who registers; the registration is in force and with the servers', async () => {
+    const files = new MemoryFiles();
+    const { server, registry, catalog } = build(new VirtualClock(), files);
+    await server.start();
+    files.write = full;
+    await expect(registry.registerService({ name: 'web' }, api)).rejects.toMatchObject({
+      statusCode: 500,
+      message: expect.stringContaining(text) as string,
+    });
+    expect(await catalog('web')).toHaveLength(1);
+    await expect(registry.registerCheck({ name: 'c', ttlMs: 10_000 }, api)).rejects.toThrow(text);
+    await expect(registry.setNodeMaintenance(true, '', '')).rejects.toThrow(text);
+    // The next update tries again.
+    await expect(registry.updateTtlCheck('c', 'passing', '')).resolves.toBeUndefined();
+    files.remove = full;
+    await expect(registry.deregisterService('web')).rejects.toMatchObject({ statusCode: 500 });
+    expect(await catalog('web')).toHaveLength(0);
+  });
+
+  test('does not keep containers from being registered', async () => {
+    const files = new MemoryFiles();
+    const clock = new VirtualClock();
+    const { server, registry, state, catalog } = build(clock, files);
+    await server.start();
+    files.write = full;
+    await createLocalBackend(state, registry).register({ name: 'web', id: 'host:web:80' });
+    await clock.advance(1);
+    expect(await catalog('web')).toHaveLength(1);
+  });
+});

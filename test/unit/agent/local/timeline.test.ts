@@ -1,0 +1,71 @@
+import { expect, test } from 'vitest';
+import { Timeline } from '../../../../src/agent/local/timeline.ts';
+import { emptyService, type HealthCheck, type NodeService } from '../../../../src/model/index.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
+
+const service = (ID: string, Meta: Readonly<Record<string, string>> = {}): NodeService => ({
+  ...emptyService,
+  ID,
+  Service: 'web',
+  Meta,
+  CreateIndex: 0,
+  ModifyIndex: 0,
+});
+const ofContainer = { 'portolan-engine': 'E', 'portolan-container': 'c0ffee', 'portolan-port': '80/tcp' };
+const engineEvent = (Action: string, Attributes: Readonly<Record<string, string>>) => ({
+  Type: 'container',
+  Action,
+  Actor: { ID: 'c0ffee', Attributes },
+  time: 0,
+  timeNano: '0',
+});
+const check = (Status: string, Output: string) =>
+  ({ CheckID: 'c', Name: 'HTTP', Status, Output, ServiceID: 'h:shop:80', ServiceName: 'web' }) as HealthCheck;
+
+test('tells containers, their services and turned checks in order, by the name of the container', () => {
+  const timeline = new Timeline(new VirtualClock());
+  const web = service('h:shop:80', ofContainer);
+  // Compose renames the container it replaces.
+  timeline.hearEngine(engineEvent('die', { name: '0123456789ab_shop', image: 'web:1', exitCode: '3' }));
+  timeline.hearEngine(engineEvent('start', { name: 'shop', image: 'web:2' }));
+  timeline.hearEngine(engineEvent('exec_start: true', { name: 'shop' }));
+  timeline.hearLocal({ kind: 'registered', service: web }, () => web);
+  timeline.hearLocal({ kind: 'turned', check: check('critical', '503'), before: check('passing', '200') }, () => web);
+  const all = { since: 0, container: '' };
+  expect(timeline.read(all).map(({ kind, container }) => [kind, container])).toEqual([
+    ['ended', 'shop'],
+    ['started', 'shop'],
+    ['registered', 'shop'],
+    ['turned', 'shop'],
+  ]);
+  expect(timeline.read(all)[0]).toMatchObject({ image: 'web:1', exitCode: 3 });
+  expect(timeline.read(all)[3]).toMatchObject({
+    from: 'passing',
+    to: 'critical',
+    output: '503',
+    previousOutput: '200',
+  });
+  expect(timeline.read({ since: 0, container: 'other' })).toEqual([]);
+});
+
+test('keeps the last 2,000 events and counts all', async () => {
+  const clock = new VirtualClock();
+  const timeline = new Timeline(clock);
+  const before = timeline.index;
+  for (let id = 1; id <= 2_500; id++) {
+    await clock.advance(1);
+    timeline.hearLocal({ kind: 'registered', service: service(`s${id}`) }, () => undefined);
+  }
+  const kept = timeline.read({ since: 0, container: '' });
+  expect([kept.length, kept[0]!.serviceId, kept.at(-1)!.serviceId]).toEqual([2_000, 's501', 's2500']);
+  expect(timeline.index).toBe(before + 2_500);
+  expect(timeline.read({ since: kept.at(-2)!.at, container: '' })).toHaveLength(1);
+});
+
+test('wakes who waits for the next event', async () => {
+  const timeline = new Timeline(new VirtualClock());
+  const changed = timeline.changed(timeline.index, new AbortController().signal);
+  timeline.hearLocal({ kind: 'gone', service: service('s') }, () => undefined);
+  await changed;
+  await expect(timeline.changed(timeline.index, AbortSignal.abort(new Error('left')))).rejects.toThrow('left');
+});

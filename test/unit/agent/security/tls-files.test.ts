@@ -1,0 +1,37 @@
+// Certificates as people bring them: the message names the file, what is in it, and the command that helps.
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { readTlsFiles } from '../../../../src/agent/security/tls-files.ts';
+import { loadConfig } from '../../../../src/config/index.ts';
+
+let dir: string;
+beforeAll(() => {
+  dir = mkdtempSync(join(tmpdir(), 'portolan-tls-'));
+});
+afterAll(() => rmSync(dir, { recursive: true }));
+
+const certificate = '-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----\n';
+const key = '-----BEGIN EC PRIVATE KEY-----\nAA==\n-----END EC PRIVATE KEY-----\n';
+const locked = '-----BEGIN ENCRYPTED PRIVATE KEY-----\nAA==\n-----END ENCRYPTED PRIVATE KEY-----\n';
+const der = Buffer.from([0x30, 0x82, 0x01, 0x0a, 0x30, 0x82]);
+
+test.each<[string, string | Buffer, string | Buffer, RegExp]>([
+  ['exchanged', key, certificate, /^cert_file and key_file are exchanged: .*cert holds a private key/],
+  ['binary, as Windows exports it', der, key, /^cert_file: .* is binary \(DER\).*openssl x509 -inform der/],
+  ['a binary key', certificate, der, /^key_file: .* is binary \(DER\).*openssl pkey -inform der/],
+  ['a key with a passphrase', certificate, locked, /^key_file: .* is protected by a passphrase.*openssl pkey/],
+  ['no certificate at all', 'hello', key, /^cert_file: .* holds no certificate in PEM form/],
+  ['half of a pair', certificate, certificate, /^key_file: .* holds no private key in PEM form/],
+])('%s', (_, cert, secret, message) => {
+  writeFileSync(join(dir, 'cert'), cert);
+  writeFileSync(join(dir, 'key'), secret);
+  const text = JSON.stringify({ cert_file: join(dir, 'cert'), key_file: join(dir, 'key') });
+  const { config } = loadConfig({
+    flags: { dev: true },
+    files: [{ path: 'c.json', text, format: 'json' }],
+    host: { hostname: 'box', interfaces: [] },
+  });
+  expect(() => readTlsFiles(config)).toThrow(message);
+});

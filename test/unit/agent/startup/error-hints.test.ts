@@ -1,0 +1,24 @@
+import { expect, test } from 'vitest';
+import { startAdvice } from '../../../../src/agent/startup/error-hints.ts';
+import { loadConfig } from '../../../../src/config/index.ts';
+
+const host = { hostname: 'box', interfaces: [] };
+const { config } = loadConfig({ flags: { dev: true, 'dns-port': 53 }, files: [], host });
+
+test.each([
+  ['listen EADDRINUSE: address already in use 127.0.0.1:8500', /port 8500, .* -http-port$/],
+  ['listen tcp 127.0.0.1:8300: bind: address already in use', /port 8300, .* -server-port$/],
+  ['listen udp [::1]:8301: bind: address already in use', /port 8301, .* -serf-lan-port$/],
+  ['listen udp 0.0.0.0:53: bind: permission denied', /CAP_NET_BIND_SERVICE.* -dns-port$/],
+])('%s', (message, advice) => {
+  expect(startAdvice(new Error(message), config)).toMatch(advice);
+});
+
+test('a folder that may not be written', () => {
+  const error = Object.assign(new Error("EACCES: permission denied, mkdir '/x'"), { code: 'EACCES', path: '/x' });
+  expect(startAdvice(error, config)).toContain('-data-dir');
+});
+
+test('nothing where the error says it all', () => {
+  expect(startAdvice(new Error('Failed to join 10.0.0.1'), config)).toBeUndefined();
+});

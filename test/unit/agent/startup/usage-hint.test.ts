@@ -1,0 +1,36 @@
+import { expect, test } from 'vitest';
+import { whereToLook } from '../../../../src/agent/startup/usage-hint.ts';
+import { loadConfig } from '../../../../src/config/index.ts';
+
+const look = (settings: object, ...served: string[]): string | undefined => {
+  const files = [{ path: 'c.json', text: JSON.stringify(settings), format: 'json' }] as const;
+  const host = { hostname: 'box', interfaces: [] };
+  return whereToLook(loadConfig({ flags: { dev: true }, files, host }).config, served);
+};
+
+test.each<[string, object, string[], string | undefined]>([
+  ['as it comes', {}, ['127.0.0.1:8500'], 'http://127.0.0.1:8500/ui/ or portolan ps'],
+  ['without the interface', { ui: false }, ['127.0.0.1:8500'], 'portolan ps'],
+  [
+    'another port, all addresses',
+    { client_addr: '0.0.0.0', ports: { http: 18500 } },
+    ['0.0.0.0:18500'],
+    'http://127.0.0.1:18500/ui/ or portolan ps -http-addr=127.0.0.1:18500',
+  ],
+  ['every address', { client_addr: '0.0.0.0' }, ['0.0.0.0:8500'], 'http://127.0.0.1:8500/ui/ or portolan ps'],
+  [
+    'every address of IPv6, another path',
+    { client_addr: '::', ui_content_path: 'look' },
+    ['[::]:8500'],
+    'http://[::1]:8500/look/ or portolan ps -http-addr=[::1]:8500',
+  ],
+  [
+    'only a socket',
+    { addresses: { http: 'unix:///run/p.sock' } },
+    ['/run/p.sock'],
+    'portolan ps -http-addr=unix:///run/p.sock',
+  ],
+  ['nothing is served', { ports: { http: -1 } }, [], undefined],
+])('%s', (_, settings, served, expected) => {
+  expect(look(settings, ...served)).toBe(expected === undefined ? undefined : `    What runs here: ${expected}`);
+});

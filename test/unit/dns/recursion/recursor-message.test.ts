@@ -1,0 +1,117 @@
+// What goes to recursors and comes back: nothing of an answer is lost on its way to the client.
+import { type Answer, decode, encode } from 'dns-packet';
+import { describe, expect, test } from 'vitest';
+import { answersOf, forwarded, questionFor } from '../../../../src/dns/recursion/recursor-message.ts';
+import { type Query, receive } from '../../../../src/dns/wire/message.ts';
+import { parseName } from '../../../../src/dns/wire/name.ts';
+import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
+
+const name = 'www.example.com';
+const questions = [{ type: 'A' as const, name }];
+const query = queryOf(encode({ type: 'query', id: 7, flags: 0x0100, questions }));
+
+function queryOf(packet: Buffer): Query {
+  const received = receive(packet);
+  if (received.kind !== 'query') throw new Error(`it is ${received.kind}`);
+  return received.query;
+}
+
+/** One record of every kind whose data has names, and some others. */
+const answers: Answer[] = [
+  { name, type: 'CNAME', ttl: 1, data: 'a.example.com' },
+  { name: 'a.example.com', type: 'A', ttl: 2, data: '192.0.2.1' },
+  { name: 'a.example.com', type: 'AAAA', ttl: 3, data: '2001:db8::1' },
+  { name: 'example.com', type: 'MX', ttl: 4, data: { preference: 5, exchange: 'mail.example.com' } },
+  { name: '_x._tcp.example.com', type: 'SRV', ttl: 5, data: { priority: 1, weight: 2, port: 3, target: name } },
+  { name: 'example.com', type: 'TXT', ttl: 6, data: [Buffer.from('one'), Buffer.from('two')] },
+  { name: 'example.com', type: 'CAA', ttl: 7, data: { flags: 0, tag: 'issue', value: 'ca.example.net' } },
+];
+const authorities: Answer[] = [
+  { name: 'example.com', type: 'NS', ttl: 8, data: 'ns.example.com' },
+  {
+    name: 'example.com',
+    type: 'SOA',
+    ttl: 9,
+    data: {
+      mname: 'ns.example.com',
+      rname: 'first\\.last.example.com',
+      serial: 1,
+      refresh: 2,
+      retry: 3,
+      expire: 4,
+      minimum: 5,
+    },
+  },
+];
+const whole = encode({ type: 'response', id: 7, flags: 0x0180, questions, answers, authorities });
+
+describe('an answer on its way to the client', () => {
+  test('has its names compressed when none is, and all its records', () => {
+    const passed = forwarded(whole, query, true);
+    expect(passed.length).toBeLessThan(whole.length);
+    expect(decode(passed)).toEqual(decode(whole));
+  });
+
+  test('stays as it is when it came compressed', () => {
+    const compressed = forwarded(whole, query, true);
+    expect(forwarded(compressed, query, true)).toBe(compressed);
+  });
+
+  test('has its names in full when that is wanted', () => {
+    expect(forwarded(forwarded(whole, query, true), query, false)).toEqual(whole);
+  });
+
+  test('keeps a dot inside a label', () => {
+    const dotted = Buffer.from(encode({ type: 'response', id: 7, questions, answers: [answers[0]!] }));
+    // `a.example.com` becomes the labels `a.example` and `com`.
+    const at = dotted.lastIndexOf('\x01a\x07example');
+    dotted.write('\x09a.example', at, 'latin1');
+    expect(forwarded(dotted, query, true)).toBe(dotted);
+  });
+
+  test('keeps a question that dns-packet cannot write', () => {
+    const asked = Buffer.from(encode({ type: 'query', id: 7, questions: [{ type: 'A', name: 'a.b.example' }] }));
+    // The labels `a` and `b` become `a.b`.
+    asked.write('\x03a.b', 12, 'latin1');
+    const answer = Buffer.from(asked);
+    answer[2]! |= 0x80;
+    expect(forwarded(answer, queryOf(asked), false)).toBe(answer);
+  });
+
+  test('is passed on when it ends within a record', () => {
+    const cut = whole.subarray(0, -3);
+    expect(forwarded(cut, query, true)).toBe(cut);
+  });
+});
+
+test('damaged answers end in an error at most', () => {
+  const random = new SeededRandom(3);
+  for (let i = 0; i < 2000; i++) {
+    const damaged = Buffer.from(whole.subarray(0, 12 + random.integer(whole.length - 11)));
+    for (let changes = random.integer(4); changes > 0; changes--) {
+      damaged[random.integer(damaged.length)] = random.integer(256);
+    }
+    forwarded(damaged, query, random.integer(2) === 0);
+    try {
+      answersOf(damaged);
+    } catch (error) {
+      expect(error).toBeInstanceOf(Error);
+    }
+  }
+});
+
+describe('the question for a host name', () => {
+  test.each(['db.example.test', 'bücher.example', 'under_score.example'])('%s', (text) => {
+    const { packet, questionEnd } = questionFor(parseName(text), 'A', 0xbeef)!;
+    expect(questionEnd).toBe(packet.length);
+    expect(decode(packet)).toMatchObject({
+      id: 0xbeef,
+      flag_rd: true,
+      questions: [{ name: text, type: 'A', class: 'IN' }],
+    });
+  });
+
+  test('cannot have a dot inside a label', () => {
+    expect(questionFor(parseName('a\\.b.example'), 'A', 1)).toBeNull();
+  });
+});

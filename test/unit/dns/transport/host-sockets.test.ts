@@ -1,0 +1,73 @@
+// A server at all addresses of this machine: answers come from the one that was asked. Hosts with several, and addresses
+// that come and go, are in test/interop/dns-addresses.test.ts.
+import { createSocket, type SocketOptions } from 'node:dgram';
+import { once } from 'node:events';
+import { afterEach, expect, test } from 'vitest';
+import { readAskedLoopback } from '../../../../src/dns/transport/host-addresses.ts';
+import { type Listener, listenUdp } from '../../../../src/dns/transport/udp-listener.ts';
+import { SystemClock } from '../../../../src/platform/system-clock.ts';
+import { silentLogger } from '../../../helpers/logger.ts';
+import { hasIpv6 } from '../dns-client.ts';
+import { silentMetrics } from '../silent-metrics.ts';
+
+const closing: (() => unknown)[] = [];
+afterEach(async () => {
+  for (const close of closing.splice(0).reverse()) await close();
+});
+
+/** Sends every packet back. */
+async function listen(host: string, port = 0): Promise<Listener> {
+  const listener = await listenUdp(host, port, {
+    clock: new SystemClock(),
+    logger: silentLogger,
+    metrics: silentMetrics,
+    respond: (packet) => Promise.resolve(packet),
+    memory: () => ({ remembered: () => undefined, countRemembered: () => {} }),
+  });
+  closing.push(() => listener.close());
+  return listener;
+}
+
+/** Asks as resolvers do, over a connected socket: the kernel lets through only what comes from where it asked. */
+async function ask(address: string, port: number): Promise<string> {
+  const socket = createSocket(address.includes(':') ? 'udp6' : 'udp4');
+  closing.push(() => socket.close());
+  socket.connect(port, address);
+  await once(socket, 'connect');
+  socket.send('question');
+  const [reply] = (await once(socket, 'message', { signal: AbortSignal.timeout(5000) })) as [Buffer];
+  return reply.toString();
+}
+
+test.runIf(process.platform === 'linux')('every loopback address answers, and at once', async () => {
+  const { port } = await listen('0.0.0.0');
+  for (const address of ['127.0.0.1', '127.0.0.2', '127.0.1.1', '127.0.0.2']) {
+    expect(await ask(address, port)).toBe('question');
+  }
+});
+
+test.runIf(hasIpv6)('at :: as well', async () => {
+  const { port } = await listen('::');
+  expect(await ask('::1', port)).toBe('question');
+});
+
+test('a port that somebody else would share is taken all the same', async () => {
+  const options: SocketOptions = { type: 'udp4', reuseAddr: true };
+  const other = createSocket(options);
+  closing.push(() => other.close());
+  await new Promise<void>((resolve) => other.bind(0, '127.0.0.1', resolve));
+  await expect(listen('0.0.0.0', other.address().port)).rejects.toThrow('EADDRINUSE');
+});
+
+test('the kernel’s table tells which loopback address a program asks', () => {
+  // Port 8600 is 2198, 127.0.0.2 is 0200007F where words are little-endian.
+  const word = new Uint32Array(Uint8Array.of(127, 0, 0, 2).buffer)[0]!.toString(16).toUpperCase().padStart(8, '0');
+  const rest = '01 00000000:00000000 00:00000000 00000000     0        0 1234 2 0000000000000000 0';
+  const table = `   sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode ref pointer drops
+  181: 00000000:2198 00000000:0000 ${rest}
+ 1903: 0100007F:C350 ${word}:2198 ${rest}
+ 1904: 0100007F:C351 ${word}:0035 ${rest}
+ 1905: 01004D0A:C352 01004D0A:2198 ${rest}
+`;
+  expect([...readAskedLoopback(table, 8600)]).toEqual([[50_000, '127.0.0.2']]);
+});

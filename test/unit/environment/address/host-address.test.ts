@@ -1,0 +1,229 @@
+// Where others reach what the host publishes, in every place an agent may stand.
+import * as fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import {
+  decideHostAddress,
+  describeHostAddress,
+  type EnvironmentFacts,
+  type HostAddressSettings,
+} from '../../../../src/environment/index.ts';
+import {
+  absent,
+  address,
+  bridge,
+  docker,
+  ec2,
+  ecsFile,
+  ecsTask,
+  host,
+  hostNetwork,
+  network,
+  published,
+} from '../worlds.ts';
+
+const open: HostAddressSettings = { advertiseAddr: null, bindAddr: '0.0.0.0', gossipPort: 8301 };
+const lo = address('lo', '127.0.0.1/8');
+const shop = network('shop_default', '172.17.0.2', { gateway: '172.17.0.1' });
+
+/** A container of a compose project, with the socket. */
+const compose: EnvironmentFacts = {
+  ...bridge,
+  docker: docker({ networkMode: 'shop_default', networks: [shop] }),
+};
+const onNetwork = (driver: string, gateway: string): EnvironmentFacts => ({
+  ...bridge,
+  docker: docker({
+    networkMode: 'lan',
+    networks: [network('lan', '172.17.0.2', { driver, gateway })],
+    publishIgnored: driver === 'macvlan',
+  }),
+});
+
+describe('the host address', () => {
+  test.each<[string, EnvironmentFacts, Partial<HostAddressSettings>, string, string]>([
+    ['on a host: its interface', host, {}, '10.1.2.3', 'interface ens5'],
+    ['on a host that binds one address: that one', host, { bindAddr: '10.1.2.99' }, '10.1.2.99', 'bind_addr'],
+    ['on a host whose agent listens on loopback', host, { bindAddr: '127.0.0.1' }, '10.1.2.3', 'interface ens5'],
+    ['with the host network', hostNetwork, {}, '10.1.2.3', 'interface ens5'],
+    ['by flag', compose, { advertiseAddr: '10.9.9.9' }, '10.9.9.9', 'advertise_addr'],
+    [
+      'by variable',
+      { ...compose, variables: { PORTOLAN_ADVERTISE_ADDR: '10.9.9.9' } },
+      {},
+      '10.9.9.9',
+      'variable PORTOLAN_ADVERTISE_ADDR',
+    ],
+    [
+      "a flag with the container's own address is the agent's only",
+      compose,
+      { advertiseAddr: '172.17.0.2' },
+      '172.17.0.1',
+      'gateway of network shop_default',
+    ],
+    [
+      "a bound address of the container is the agent's only",
+      compose,
+      { bindAddr: '172.17.0.2' },
+      '172.17.0.1',
+      'gateway of network shop_default',
+    ],
+    ['HOST_IP', { ...compose, variables: { HOST_IP: '10.5.5.5' } }, {}, '10.5.5.5', 'variable HOST_IP'],
+    [
+      'POD_IP is no host',
+      { ...compose, variables: { POD_IP: '10.5.5.5' } },
+      {},
+      '172.17.0.1',
+      'gateway of network shop_default',
+    ],
+    ['ECS metadata file', { ...compose, ecsFile: ecsFile('10.3.3.3') }, {}, '10.3.3.3', 'ECS metadata file'],
+    [
+      'EC2, though the gossip port is not published',
+      { ...compose, cloud: ec2('10.6.6.6') },
+      {},
+      '10.6.6.6',
+      'cloud metadata',
+    ],
+    [
+      "EC2 beside a task with an address of its own: the instance's",
+      {
+        ...bridge,
+        interfaces: [lo, address('eth0', '10.4.4.4/24')],
+        ecsTask: ecsTask('awsvpc', '10.4.4.4'),
+        cloud: ec2('10.6.6.6'),
+      },
+      {},
+      '10.6.6.6',
+      'cloud metadata',
+    ],
+    [
+      'the address the gossip port is published on',
+      { ...bridge, docker: docker({ networks: [shop], publishedPorts: published('10.7.7.7:8301:8301/tcp') }) },
+      {},
+      '10.7.7.7',
+      'published port',
+    ],
+    [
+      'the swarm node, from inside an overlay',
+      {
+        ...bridge,
+        docker: docker(
+          { networkMode: 'mesh', isSwarmTask: true, networks: [network('mesh', '10.0.1.5', { driver: 'overlay' })] },
+          { swarmAddress: '10.99.0.10' },
+        ),
+      },
+      {},
+      '10.99.0.10',
+      'swarm node address',
+    ],
+    ['the gateway of the own bridge', compose, {}, '172.17.0.1', 'gateway of network shop_default'],
+    [
+      'the same behind a proxy that hides networks',
+      onNetwork('', '172.17.0.1'),
+      {},
+      '172.17.0.1',
+      'gateway of network lan',
+    ],
+    [
+      'the first of two bridges, whichever the engine lists first',
+      {
+        ...bridge,
+        docker: docker({
+          networkMode: 'shop_default',
+          networks: [network('back', '172.18.0.2', { gateway: '172.18.0.1' }), shop],
+        }),
+      },
+      {},
+      '172.17.0.1',
+      'gateway of network shop_default',
+    ],
+    [
+      'a host without network: its bridge',
+      { ...hostNetwork, interfaces: [lo, address('docker0', '172.17.0.1/16')], defaultInterface: null },
+      {},
+      '172.17.0.1',
+      'interface docker0',
+    ],
+  ])('%s', (_title, facts, changes, expected, source) => {
+    const decision = decideHostAddress(facts, { ...open, ...changes });
+    expect([decision.ipv4, decision.source]).toEqual([expected, source]);
+    expect(decision.missing).toBeUndefined();
+  });
+
+  test('of a bridge with both families is two', () => {
+    const both = network('six', '172.17.0.2', { gateway: '172.17.0.1', gatewayV6: '2001:db8:9::1' });
+    const facts = { ...bridge, docker: docker({ networkMode: 'six', networks: [both] }) };
+    expect(decideHostAddress(facts, open)).toMatchObject({ ipv4: '172.17.0.1', ipv6: '2001:db8:9::1' });
+  });
+
+  test.each<[string, EnvironmentFacts, 'everyone' | 'this-host']>([
+    ['of a host', host, 'everyone'],
+    ['from metadata', { ...compose, cloud: ec2('10.6.6.6') }, 'everyone'],
+    ['of a gateway', compose, 'this-host'],
+    [
+      'of a host that has nothing but its bridge',
+      { ...hostNetwork, interfaces: [lo, address('docker0', '172.17.0.1/16')], defaultInterface: null },
+      'this-host',
+    ],
+    [
+      'of the virtual machine behind Docker Desktop',
+      { ...hostNetwork, docker: docker({ networkMode: 'host' }, { desktop: true }) },
+      'this-host',
+    ],
+  ])('%s is reached by whom it says', (_title, facts, reach) => {
+    expect(decideHostAddress(facts, open).reach).toBe(reach);
+  });
+
+  test.each<[string, EnvironmentFacts, RegExp, boolean]>([
+    ['no engine answers', { ...bridge, docker: absent('no answer within 800 ms') }, /no answer within 800 ms/, true],
+    [
+      'the engine is rootless',
+      { ...bridge, docker: docker({ networks: [shop] }, { rootless: true }) },
+      /rootless/,
+      false,
+    ],
+    [
+      'a rootless engine has a "host network" of its own',
+      { ...hostNetwork, docker: docker({ networkMode: 'host' }, { rootless: true }) },
+      /rootless/,
+      false,
+    ],
+    ['the engine is another one', { ...bridge, docker: docker(null) }, /does not know this container/, false],
+    ['macvlan has a router for a gateway', onNetwork('macvlan', '192.168.1.1'), /no network of this container/, false],
+    [
+      'a host has several addresses and no default route',
+      { ...host, defaultInterface: null, interfaces: [lo, address('a', '10.1.1.1/24'), address('b', '10.2.2.2/24')] },
+      /Multiple private IPv4 addresses/,
+      false,
+    ],
+  ])('is missing rather than guessed when %s', (_title, facts, reason, waits) => {
+    const { ipv4, ipv6, missing } = decideHostAddress(facts, open);
+    expect([ipv4, ipv6]).toEqual([undefined, undefined]);
+    expect(missing).toMatchObject({ reason: expect.stringMatching(reason), waits });
+    expect(missing!.hint).toContain('-advertise');
+  });
+
+  test("is never an address of the agent's own container", () => {
+    const own = '172.17.0.2';
+    const some = fc.constantFrom(own, '10.6.6.6', '127.0.0.1', '0.0.0.0');
+    const worlds = fc.constantFrom(bridge, compose, onNetwork('macvlan', '192.168.1.1'), onNetwork('overlay', ''));
+    fc.assert(
+      fc.property(worlds, some, some, (facts, advertiseAddr, bindAddr) => {
+        const { ipv4, missing } = decideHostAddress(facts, { ...open, advertiseAddr, bindAddr });
+        expect(ipv4).not.toBe(own);
+        expect(ipv4 === undefined).toBe(missing !== undefined);
+      }),
+    );
+  });
+});
+
+test.each<[EnvironmentFacts, string]>([
+  [host, '10.1.2.3 (from interface ens5, the only private IPv4 address)'],
+  [compose, '172.17.0.1 (from gateway of network shop_default, reached by this host and its containers only)'],
+  [{ ...bridge, docker: absent('no answer within 800 ms') }, 'known when the Docker engine answers'],
+  [
+    { ...bridge, docker: docker(null) },
+    'none (where others reach what this host publishes cannot be told from inside this container: the engine at unix:///var/run/docker.sock does not know this container)',
+  ],
+])('the banner says %#: %s', (facts, expected) => {
+  expect(describeHostAddress(decideHostAddress(facts, open))).toBe(expected);
+});

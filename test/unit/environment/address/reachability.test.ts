@@ -1,0 +1,67 @@
+// What the first member on another host makes a fault of.
+import { describe, expect, test } from 'vitest';
+import {
+  decideAdvertise,
+  decideHostAddress,
+  type EnvironmentFacts,
+  onOtherHosts,
+  poolReachWarning,
+} from '../../../../src/environment/index.ts';
+import { bridge, docker, ec2, host, hostNetwork, network, publishedBridge, settings } from '../worlds.ts';
+
+const compose: EnvironmentFacts = {
+  ...bridge,
+  docker: docker({
+    networkMode: 'shop_default',
+    networks: [network('shop_default', '172.17.0.2', { gateway: '172.17.0.1' })],
+  }),
+};
+
+function warning(members: readonly string[], facts: EnvironmentFacts, advertiseAddr: string | null = null) {
+  const hostAddress = decideHostAddress(facts, { advertiseAddr, bindAddr: '0.0.0.0', gossipPort: 8301 });
+  return poolReachWarning(members, facts, decideAdvertise(facts, { ...settings, advertiseAddr }), hostAddress);
+}
+
+test('neighbours in a container network are on this host; what shares a LAN with a host is not', () => {
+  const members = ['127.0.0.1', '172.17.0.2', '172.17.0.9', '10.1.2.9'];
+  expect(onOtherHosts(members, compose)).toEqual(['10.1.2.9']);
+  expect(onOtherHosts([...members, '10.1.2.3'], hostNetwork)).toEqual(['10.1.2.9']);
+  expect(onOtherHosts(members, host)).toEqual(['172.17.0.2', '172.17.0.9', '10.1.2.9']);
+});
+
+describe('a member on another host', () => {
+  test('makes a warning of a gateway that services are registered with, and names the setting', () => {
+    const { text, fix } = warning(['10.1.2.9'], compose)!;
+    expect(text).toContain('10.1.2.9');
+    expect(text).toContain('published ports are registered at 172.17.0.1 (gateway of network shop_default)');
+    expect(text).toContain('this agent advertises 172.17.0.2');
+    expect(fix).toMatch(/-advertise.*publish the gossip port/);
+  });
+
+  test('that reaches the agent, but not what its host publishes, names the registrator too', () => {
+    const advertise = { ...decideAdvertise(compose, settings), address: '10.1.2.3' };
+    const hostAddress = decideHostAddress(compose, { advertiseAddr: null, bindAddr: '0.0.0.0', gossipPort: 8301 });
+    expect(poolReachWarning(['10.1.2.9'], compose, advertise, hostAddress)!.fix).toMatch(
+      /-advertise.*registrator's ip/,
+    );
+    expect(poolReachWarning(['10.1.2.9'], compose, advertise, undefined)).toBeUndefined();
+  });
+
+  test('is told of the hop limit where that is what hides the address', () => {
+    expect(warning(['10.1.2.9'], { ...compose, metadataTokenTimedOut: true })!.fix).toContain('hop-limit 2');
+  });
+
+  test.each<[string, readonly string[], EnvironmentFacts, string | null]>([
+    ['everybody is on one box', ['172.17.0.2', '172.17.0.9'], compose, null],
+    ['the address is set', ['10.1.2.9'], compose, '10.1.2.3'],
+    ['the agent is on the host', ['10.1.2.9'], host, null],
+    [
+      'metadata knows the host and the gossip port is published',
+      ['10.1.2.9'],
+      { ...publishedBridge, cloud: ec2('10.6.6.6') },
+      null,
+    ],
+  ])('changes nothing when %s', (_title, members, facts, advertiseAddr) => {
+    expect(warning(members, facts, advertiseAddr)).toBeUndefined();
+  });
+});

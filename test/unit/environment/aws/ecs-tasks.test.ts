@@ -1,0 +1,39 @@
+// The answers are shaped as the ECS agent's introspection endpoint gives them.
+import { expect, test } from 'vitest';
+import { ecsTaskAddresses, type HttpRequest } from '../../../../src/environment/index.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
+
+const id = 'ab'.repeat(32);
+const task = (networks: unknown): string =>
+  JSON.stringify({ Arn: 'arn:task', Containers: [{ DockerId: 'other' }, { DockerId: id, Networks: networks }] });
+const { signal } = new AbortController();
+
+/** Asks with these answers by host; others refuse. */
+async function ask(answers: Readonly<Record<string, string>>, hosts: readonly string[] = []) {
+  const asked: string[] = [];
+  const http: HttpRequest = ({ url }) => {
+    asked.push(url);
+    const body = answers[new URL(url).hostname];
+    if (body === undefined) return Promise.reject(new Error('connect ECONNREFUSED'));
+    return Promise.resolve({ status: 200, headers: {}, body });
+  };
+  const address = await ecsTaskAddresses({ clock: new VirtualClock(), http }, () => hosts)(id, signal);
+  return { address, asked };
+}
+
+test('the address of the container’s task', async () => {
+  const networks = [{ NetworkMode: 'awsvpc', IPv4Addresses: ['10.0.4.6'], IPv6Addresses: ['2001:db8::6'] }];
+  const { address, asked } = await ask({ '127.0.0.1': task(networks) }, ['192.0.2.1']);
+  expect(address).toEqual({ ipv4: '10.0.4.6', ipv6: '2001:db8::6' });
+  expect(asked).toEqual([`http://127.0.0.1:51678/v1/tasks?dockerid=${id}`]);
+});
+
+test('from a container the host is asked by its address', async () => {
+  const { address, asked } = await ask({ '192.0.2.1': task([{ IPv4Addresses: ['10.0.4.6'] }]) }, ['192.0.2.1']);
+  expect(address).toEqual({ ipv4: '10.0.4.6' });
+  expect(asked).toHaveLength(2);
+});
+
+test.each(['{}', 'not json', task(undefined), task([{ NetworkMode: 'awsvpc' }])])('nobody knows: %s', async (body) => {
+  expect((await ask({ '127.0.0.1': body })).address).toBeUndefined();
+});

@@ -1,0 +1,275 @@
+// Blocking queries that are asked once for all who ask the same.
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { Validity } from '../../../../src/lib/index.ts';
+import type { QueryOptions } from '../../../../src/model/index.ts';
+import { waitUntil } from '../../../helpers/wait.ts';
+import { Client, questionOf } from '../client.ts';
+import { type Harness, listen, stopAll } from '../harness.ts';
+
+interface Waiting {
+  readonly waitMs: number;
+  answer(index: number): void;
+  fail(): void;
+}
+
+const question = '/v1/kv/a?raw&index=5&wait=10s';
+let leads: boolean;
+/** Of the state. */
+let current: number;
+/** Bytes behind each answer. */
+let padding: number;
+let validity: Validity;
+/** What the endpoint was asked and has not answered. */
+let waiting: Waiting[];
+let harness: Harness;
+const clients: Client[] = [];
+
+beforeEach(async () => {
+  leads = true;
+  current = 5;
+  padding = 0;
+  waiting = [];
+  validity = new Validity({ isOn: () => true, answersReads: () => leads });
+  harness = await listen(
+    {
+      'KVS.Get': ({ MinQueryIndex = 0, MaxQueryTime = 0 }: QueryOptions, signal?: AbortSignal) =>
+        new Promise((resolve, reject) => {
+          const answer = (Index: number): void =>
+            resolve({
+              Index,
+              LastContact: 0,
+              KnownLeader: true,
+              Entries: [
+                {
+                  Key: 'a',
+                  Value: Buffer.from(`of ${Index}`.padEnd(padding)),
+                  Flags: 0n,
+                  LockIndex: 0,
+                  CreateIndex: 1,
+                  ModifyIndex: 1,
+                },
+              ],
+            });
+          if (MinQueryIndex < current) return answer(current);
+          if (signal?.aborted === true) return reject(signal.reason as Error);
+          const one = { waitMs: MaxQueryTime / 1e6, answer, fail: () => reject(new Error('No cluster leader')) };
+          waiting.push(one);
+          signal?.addEventListener('abort', () => {
+            waiting = waiting.filter((other) => other !== one);
+            reject(signal.reason as Error);
+          });
+        }),
+    },
+    {},
+    {},
+    undefined,
+    validity,
+  );
+});
+afterEach(async () => {
+  for (const client of clients.splice(0)) client.close();
+  await stopAll();
+});
+
+const askedTimes = (count: number): Promise<unknown> =>
+  waitUntil(
+    () => `the endpoint to have ${count} questions; it has ${waiting.length}`,
+    () => waiting.length === count,
+  );
+const settled = async (): Promise<void> => {
+  for (let turns = 0; turns < 5; turns++) await new Promise((resolve) => setTimeout(resolve, 2));
+};
+const bodyOf = (answer: string): string => answer.split('\r\n\r\n')[1]!;
+
+/** Clients that ask the same, the first one before the others. */
+async function blocked(count: number): Promise<readonly Client[]> {
+  const asking = Array.from({ length: count }, () => new Client(harness));
+  clients.push(...asking);
+  await Promise.all(asking.map((client) => client.warmUp()));
+  const [first, ...others] = asking;
+  const before = waiting.length;
+  first!.send(questionOf(question));
+  await askedTimes(before + 1);
+  for (const client of others) client.send(questionOf(question));
+  await settled();
+  expect(waiting).toHaveLength(before + 1);
+  return asking;
+}
+
+test('all are told what one has asked, with the same bytes', async () => {
+  const asking = await blocked(5);
+  expect(waiting).toHaveLength(1);
+  waiting[0]!.answer(6);
+  const answers = await Promise.all(asking.map((client) => client.answer()));
+  expect(answers.map(bodyOf)).toEqual(Array.from({ length: 5 }, () => 'of 6'));
+  expect(harness.counts).toEqual({ 'rpc.query': 4 });
+  expect(new Set(answers.map((answer) => answer.replace(/Date: .*/, ''))).size).toBe(1);
+  // Their connections go on.
+  expect(await Promise.all(asking.map(async (client) => bodyOf(await client.ask('/v1/kv/a?raw'))))).toContain('of 5');
+});
+
+test('a long answer is made for each of them, as writing it to all at once would hold up others', async () => {
+  padding = 1024 * 1024;
+  const asking = await blocked(3);
+  current = 6;
+  waiting[0]!.answer(6);
+  const answers = await Promise.all(asking.map((client) => client.answer()));
+  expect(answers.map((answer) => bodyOf(answer).trimEnd())).toEqual(['of 6', 'of 6', 'of 6']);
+  const blocking = harness.calls.filter(({ request }) => 'MinQueryIndex' in request && request.MinQueryIndex === 5);
+  expect(blocking).toHaveLength(3);
+});
+
+test('who asks when the answer has been made asks anew', async () => {
+  const [first, second] = await blocked(2);
+  validity.clusterChanged();
+  waiting.splice(0)[0]!.answer(6);
+  await Promise.all([first!.answer(), second!.answer()]);
+  first!.send(questionOf(question));
+  await askedTimes(1);
+});
+
+test('who asks after a write is not told what was made of the state before it', async () => {
+  const [first] = await blocked(1);
+  const second = new Client(harness);
+  clients.push(second);
+  await second.warmUp();
+  // The answer to the first may have been made by now, and be on its way.
+  validity.clusterChanged();
+  second.send(questionOf(question));
+  await askedTimes(2);
+  waiting[0]!.answer(6);
+  expect(bodyOf(await first!.answer())).toBe('of 6');
+  waiting[1]!.answer(7);
+  expect(bodyOf(await second.answer())).toBe('of 7');
+});
+
+test('those who ask after a write are told alike, too', async () => {
+  const [before] = await blocked(1);
+  validity.clusterChanged();
+  const after = await blocked(3);
+  waiting[1]!.answer(7);
+  for (const client of after) expect(bodyOf(await client.answer())).toBe('of 7');
+  waiting[0]!.answer(6);
+  expect(bodyOf(await before!.answer())).toBe('of 6');
+});
+
+test('who is left when the time of another is over does not wait for those who came after a write', async () => {
+  const [first] = await blocked(1);
+  await harness.clock.advance(3_000);
+  const left = new Client(harness);
+  clients.push(left);
+  await left.warmUp();
+  left.send(questionOf(question));
+  await settled();
+  validity.clusterChanged();
+  await harness.clock.advance(2_000);
+  const [last] = await blocked(1);
+  await harness.clock.advance(5_000);
+  waiting.shift()!.answer(5);
+  expect(bodyOf(await first!.answer())).toBe('of 5');
+  await askedTimes(2);
+  expect(waiting.map(({ waitMs }) => waitMs)).toEqual([10_000, 3_000]);
+  waiting[1]!.answer(5);
+  expect([bodyOf(await left.answer()), last!.received]).toEqual(['of 5', '']);
+});
+
+test('one who leaves is missed by nobody, not even the one who asked', async () => {
+  const [asked, next, leaves, stays] = await blocked(4);
+  leaves!.close();
+  await harness.clock.advance(4_000);
+  asked!.close();
+  await waitUntil('the next to be asked', () => waiting[0]?.waitMs === 6_000);
+  expect(waiting).toHaveLength(1);
+  waiting[0]!.answer(7);
+  expect([bodyOf(await next!.answer()), bodyOf(await stays!.answer())]).toEqual(['of 7', 'of 7']);
+});
+
+test('nobody is told before its time that nothing is new', async () => {
+  const [early] = await blocked(1);
+  await harness.clock.advance(3_000);
+  const late = await Promise.all(
+    [new Client(harness), new Client(harness)].map(async (client) => {
+      clients.push(client);
+      await client.warmUp();
+      client.send(questionOf(question));
+      return client;
+    }),
+  );
+  await settled();
+  expect(waiting.map(({ waitMs }) => waitMs)).toEqual([10_000]);
+  await harness.clock.advance(7_000);
+  waiting.splice(0)[0]!.answer(5);
+  expect(bodyOf(await early!.answer())).toBe('of 5');
+  await askedTimes(1);
+  expect([waiting[0]!.waitMs, late.map(({ received }) => received)]).toEqual([3_000, ['', '']]);
+  await harness.clock.advance(3_000);
+  waiting[0]!.answer(5);
+  for (const client of late) expect(bodyOf(await client.answer())).toBe('of 5');
+});
+
+test('all are told at once that the state was replaced, also when the time of the first is over', async () => {
+  const [early] = await blocked(1);
+  await harness.clock.advance(3_000);
+  const late = new Client(harness);
+  clients.push(late);
+  await late.warmUp();
+  late.send(questionOf(question));
+  await settled();
+  await harness.clock.advance(7_000);
+  waiting.splice(0)[0]!.answer(2);
+  for (const client of [early!, late]) expect(bodyOf(await client.answer())).toBe('of 2');
+  expect(waiting).toEqual([]);
+});
+
+test('a failure is told to all', async () => {
+  const asking = await blocked(3);
+  waiting[0]!.fail();
+  for (const client of asking) expect(await client.answer()).toMatch(/^HTTP\/1\.1 500 [^]*No cluster leader$/);
+});
+
+test('one who asks on while it waits is served in turn', async () => {
+  const [, talks] = await blocked(2);
+  talks!.send(questionOf('/v1/kv/a?raw'));
+  await askedTimes(2);
+  await settled();
+  expect(talks!.received).toBe('');
+  for (const one of waiting) one.answer(8);
+  expect([bodyOf(await talks!.answer()), bodyOf(await talks!.answer())]).toEqual(['of 8', 'of 5']);
+});
+
+test('a client that closes its half waits for nothing any more', async () => {
+  const [first, half] = await blocked(2);
+  half!.socket.end();
+  await waitUntil('the connection to be closed', () => half!.isClosed);
+  waiting[0]!.answer(6);
+  expect([bodyOf(await first!.answer()), half!.received]).toEqual(['of 6', '']);
+});
+
+test('a client that closes its half right behind its question is told what is known', async () => {
+  const [first, half] = await blocked(2);
+  // The first one is about to hear of it.
+  current = 6;
+  half!.socket.end();
+  expect(bodyOf(await half!.answer())).toBe('of 6');
+  waiting[0]!.answer(6);
+  expect(bodyOf(await first!.answer())).toBe('of 6');
+});
+
+test('a stop ends them all', async () => {
+  const asking = await blocked(4);
+  void harness.server.stop();
+  await waitUntil('all connections to be closed', () => asking.every(({ isClosed }) => isClosed));
+  expect(asking.map(({ received }) => received)).toEqual(['', '', '', '']);
+});
+
+test('a server that does not lead asks for each', async () => {
+  const asking = await blocked(1);
+  leads = false;
+  const other = new Client(harness);
+  clients.push(other);
+  await other.warmUp();
+  other.send(questionOf(question));
+  await askedTimes(2);
+  for (const one of waiting) one.answer(6);
+  for (const client of [...asking, other]) expect(bodyOf(await client.answer())).toBe('of 6');
+});

@@ -1,0 +1,9 @@
+import { expect, test } from 'vitest';
+import { frozenList } from '../../../../src/lib/index.ts';
+
+test('short lists are frozen, long ones only called so', () => {
+  expect(Object.isFrozen(frozenList([1, 2]))).toBe(true);
+  const long = Array.from({ length: 5_000 }, (_, at) => at);
+  expect(frozenList(long)).toBe(long);
+  expect(Object.isFrozen(long)).toBe(false);
+});

@@ -1,0 +1,25 @@
+import { expect, test, vi } from 'vitest';
+import { WideMap, WideSet } from '../../../../src/lib/index.ts';
+
+test('it holds what is put in, in whatever order it is asked for, and no part of it holds much', () => {
+  const records = Array.from({ length: 100_000 }, (_, at) => ({ at }));
+  const map = new WideMap<object, object>();
+  const spy = vi.spyOn(Map.prototype, 'set');
+  for (const record of records) map.add(record, [record.at]);
+  const parts = new Set(spy.mock.contexts as readonly Map<unknown, unknown>[]);
+  spy.mockRestore();
+  expect(parts.size).toBeGreaterThan(1);
+  expect(Math.max(...[...parts].map(({ size }) => size))).toBeLessThan(40_000);
+  const found = (all: typeof records) => all.every((record) => (map.get(record) as number[])[0] === record.at);
+  expect(found(records)).toBe(true);
+  expect(found(records.toReversed())).toBe(true);
+  expect([...map.values()].flat()).toEqual(records.map(({ at }) => at));
+  expect(map.get({})).toBeUndefined();
+});
+
+test('a set counts each key once, also when it comes again in another part', () => {
+  const set = new WideSet<string>();
+  for (let at = 0; at < 150_000; at++) set.add(`name-${at % 70_000}`);
+  expect(set.size).toBe(70_000);
+  expect(['name-0', 'name-69999', 'name-70000'].map((name) => set.has(name))).toEqual([true, true, false]);
+});

@@ -1,0 +1,21 @@
+/** Many small maps in the place of a large one: what grows at a time stays small. */
+import { expect, test, vi } from 'vitest';
+import { numberOfName, WideWeakMap } from '../../../../src/lib/index.ts';
+
+test('it holds what is put in, and no part of it holds much', () => {
+  const sizes = new Map<object, number>();
+  const set = vi.spyOn(WeakMap.prototype, 'set').mockImplementation(function (this: WeakMap<object, unknown>) {
+    sizes.set(this, (sizes.get(this) ?? 0) + 1);
+    return this;
+  });
+  const records = Array.from({ length: 64_000 }, (_, at) => ({ name: `service-${at}` }));
+  const counted = new WideWeakMap<object, string>();
+  for (const record of records) counted.set(record, numberOfName(record.name), record.name);
+  set.mockRestore();
+  expect(Math.max(...sizes.values())).toBeLessThan(2000);
+
+  const map = new WideWeakMap<object, string>();
+  for (const record of records) map.set(record, numberOfName(record.name), record.name);
+  expect(records.every((record) => map.get(record, numberOfName(record.name)) === record.name)).toBe(true);
+  expect(map.get({}, 1)).toBeUndefined();
+});

@@ -1,0 +1,124 @@
+import { createHash } from 'node:crypto';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { engineEndpoint, engineUrlDefault } from '../../../../src/platform/docker/endpoint.ts';
+
+describe('where the engine is', () => {
+  test.each([
+    [{}, { kind: 'unix', socketPath: '/var/run/docker.sock' }],
+    [{ DOCKER_HOST: '' }, { kind: 'unix', socketPath: '/var/run/docker.sock' }],
+    [{ DOCKER_HOST: 'unix:///run/user/1/docker.sock' }, { kind: 'unix', socketPath: '/run/user/1/docker.sock' }],
+    [{ DOCKER_HOST: 'tcp://h' }, { kind: 'tcp', host: 'h', port: 2375, tls: undefined }],
+    [{ DOCKER_HOST: 'tcp://h:80/base' }, { kind: 'tcp', host: 'h', port: 80 }],
+    [{ DOCKER_HOST: 'tcp://[::1]:2377' }, { kind: 'tcp', host: '::1', port: 2377, basePath: '' }],
+    [{ DOCKER_HOST: 'tcp://h/proxy/' }, { host: 'h', port: 2375, basePath: '/proxy' }],
+    [{ DOCKER_HOST: 'h:2377' }, { kind: 'tcp', url: 'tcp://h:2377', host: 'h', port: 2377 }],
+    [{ DOCKER_HOST: 'h' }, { kind: 'tcp', host: 'h', port: 2375 }],
+    [{ DOCKER_HOST: ':2377' }, { kind: 'tcp', host: 'localhost', port: 2377 }],
+    [{ DOCKER_HOST: 'tcp://' }, { kind: 'tcp', host: 'localhost', port: 2375 }],
+    [{ DOCKER_HOST: ' unix:///x ' }, { kind: 'unix', socketPath: '/x' }],
+    [
+      { DOCKER_HOST: 'tcp://h:2375', DOCKER_CERT_PATH: '/x' },
+      { kind: 'tcp', tls: undefined },
+    ],
+    [
+      { DOCKER_HOST: 'tcp://h:2375', DOCKER_TLS_VERIFY: '', DOCKER_CERT_PATH: '/x' },
+      { kind: 'tcp', tls: undefined },
+    ],
+  ])('%j', (env, expected) => {
+    expect(engineEndpoint(env)).toMatchObject(expected);
+  });
+
+  test('tests find none: it would be that of whoever runs them, with containers of theirs', () => {
+    expect(engineEndpoint(process.env)).not.toEqual(engineEndpoint({}));
+  });
+
+  test('a URL of the configuration wins over the environment', () => {
+    expect(engineEndpoint({ DOCKER_HOST: 'tcp://h' }, 'unix:///x')).toMatchObject({ socketPath: '/x' });
+  });
+
+  test('TLS takes the files of DOCKER_CERT_PATH, and says which one is missing', () => {
+    const dir = mkdtempSync(join(tmpdir(), 'portolan-certs-'));
+    try {
+      const env = { DOCKER_HOST: 'tcp://h', DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH: dir };
+      expect(() => engineEndpoint(env)).toThrow(/ca\.pem.*DOCKER_CERT_PATH must name a folder/);
+      writeFileSync(join(dir, 'ca.pem'), 'ca');
+      expect(engineEndpoint(env)).toMatchObject({ tls: { ca: Buffer.from('ca'), cert: undefined, key: undefined } });
+      for (const name of ['cert', 'key']) writeFileSync(join(dir, `${name}.pem`), name);
+      expect(engineEndpoint(env)).toMatchObject({ port: 2376, tls: { ca: Buffer.from('ca'), verify: true } });
+      expect(engineEndpoint({ ...env, DOCKER_TLS_VERIFY: '', DOCKER_TLS: '1' })).toMatchObject({
+        tls: { verify: false },
+      });
+    } finally {
+      rmSync(dir, { recursive: true });
+    }
+  });
+
+  describe('a docker context', () => {
+    let dir: string;
+
+    beforeEach(() => {
+      dir = mkdtempSync(join(tmpdir(), 'portolan-docker-config-'));
+    });
+
+    afterEach(() => {
+      rmSync(dir, { recursive: true });
+    });
+
+    /** As `docker context create` writes it. */
+    function create(name: string, endpoint: object, certificates: readonly string[] = []): void {
+      const id = createHash('sha256').update(name).digest('hex');
+      const meta = join(dir, 'contexts/meta', id);
+      mkdirSync(meta, { recursive: true });
+      writeFileSync(join(meta, 'meta.json'), JSON.stringify({ Name: name, Endpoints: { docker: endpoint } }));
+      const tls = join(dir, 'contexts/tls', id, 'docker');
+      mkdirSync(tls, { recursive: true });
+      for (const file of certificates) writeFileSync(join(tls, file), file);
+    }
+    const use = (name: string): void =>
+      writeFileSync(join(dir, 'config.json'), JSON.stringify({ currentContext: name }));
+
+    test('in force by `docker context use` says where the engine is; DOCKER_HOST and DOCKER_CONTEXT win over it', () => {
+      create('rootless', { Host: 'unix:///run/user/1000/docker.sock', SkipTLSVerify: false });
+      create('far', { Host: 'tcp://h:2376' }, ['ca.pem', 'cert.pem', 'key.pem']);
+      use('rootless');
+      const env = { DOCKER_CONFIG: dir };
+      expect(engineEndpoint(env)).toMatchObject({ kind: 'unix', socketPath: '/run/user/1000/docker.sock' });
+      expect(engineEndpoint({ ...env, DOCKER_CONTEXT: 'far' })).toMatchObject({
+        host: 'h',
+        tls: { ca: Buffer.from('ca.pem'), cert: Buffer.from('cert.pem'), key: Buffer.from('key.pem'), verify: true },
+      });
+      expect(engineEndpoint({ ...env, DOCKER_CONTEXT: 'default' })).toMatchObject({ url: engineUrlDefault });
+      expect(engineEndpoint({ ...env, DOCKER_CONTEXT: 'far', DOCKER_HOST: 'unix:///x' })).toMatchObject({
+        socketPath: '/x',
+      });
+      expect(engineEndpoint(env, 'unix:///y')).toMatchObject({ socketPath: '/y' });
+    });
+
+    test('that cannot be used: refused when this process was given it, else the system’s socket with the reason', () => {
+      create('remote', { Host: 'ssh://me@h' });
+      expect(() => engineEndpoint({ DOCKER_CONFIG: dir, DOCKER_CONTEXT: 'remote' })).toThrow(
+        /^the docker context "remote" \(DOCKER_CONTEXT\) cannot be used: .*ssh:\/\/ is not supported/,
+      );
+      expect(() => engineEndpoint({ DOCKER_CONFIG: dir, DOCKER_CONTEXT: 'nowhere' })).toThrow('no such context');
+      for (const name of ['remote', 'nowhere']) {
+        use(name);
+        expect(engineEndpoint({ DOCKER_CONFIG: dir })).toMatchObject({
+          url: engineUrlDefault,
+          departure: expect.stringContaining(`"${name}" (currentContext of ${dir}/config.json) cannot be used`),
+        });
+      }
+      writeFileSync(join(dir, 'config.json'), '{');
+      expect(engineEndpoint({ DOCKER_CONFIG: dir })).toMatchObject({ departure: expect.stringContaining('no JSON') });
+    });
+  });
+
+  test('what cannot be used is refused with Consul’s text or a hint', () => {
+    expect(() => engineEndpoint({ DOCKER_HOST: '/var/run/docker.sock' })).toThrow(
+      'unable to parse docker host `/var/run/docker.sock`',
+    );
+    expect(() => engineEndpoint({ DOCKER_HOST: 'ssh://h' })).toThrow('use unix:///path/docker.sock or tcp://host:port');
+  });
+});

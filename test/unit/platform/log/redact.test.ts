@@ -1,0 +1,110 @@
+import { array, assert, constantFrom, property } from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import { logValueLengthMax } from '../../../../src/platform/log/field-values.ts';
+import { createLogger } from '../../../../src/platform/log/logger.ts';
+import { withoutSecrets } from '../../../../src/platform/log/redact.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
+
+/** A logger whose lines are kept, in both forms and as a reader of the monitor gets them. */
+function open(secrets: readonly string[] = []) {
+  const lines: string[] = [];
+  const loggers = [true, false].map((json) => {
+    const log = createLogger({
+      level: 'info',
+      json,
+      color: false,
+      clock: new VirtualClock(),
+      stdout: { write: (text) => lines.push(text) },
+      defer: (deliver) => deliver(),
+    });
+    log.hide(() => secrets);
+    log.subscribe({ level: 'trace', json: !json }, (line) => lines.push(line));
+    return log.logger;
+  });
+  const write = (message: string, fields?: Readonly<Record<string, unknown>>): string => {
+    lines.length = 0;
+    for (const logger of loggers) logger.info(message, fields);
+    expect(lines).toHaveLength(4);
+    return lines.join('');
+  };
+  return { write };
+}
+
+describe('a log line never has', () => {
+  test.each([
+    ['a token in a URL', 'PUT /v1/kv/a?token=s3cret&raw', undefined],
+    ['a token in a URL whatever its case', 'x', { url: '/v1/agent/monitor?Token=s3cret' }],
+    ['a password in a URL', 'x', { error: 'Post "https://user:s3cret@127.0.0.1/": refused' }],
+    ['a password that contains @', 'x', { url: 'http://me@example.com:a@s3cret@127.0.0.1/' }],
+    ['the key of a join string', 'joining', { lan_addresses: ['provider=aws secret_access_key=s3cret tag_key=a'] }],
+    ['a quoted key of a join string', 'joining', { lan_addresses: ['provider=aws secret_access_key="my s3cret"'] }],
+    ['the key of a join string in a path', 'x', { url: '/v1/agent/join/provider=aws%20secret_access_key%3Ds3cret' }],
+    ['a token in the path of the legacy ACL API', 'x', { url: '/v1/acl/info/s3cret' }],
+    ['a token on a command line', 'x', { script: 'consul kv get --token=s3cret -http-addr=x a' }],
+    ['a token behind its flag', 'x', { script: 'consul kv get -token s3cret-0001 a' }],
+    ['a header', 'x', { script: "curl -H 'X-Consul-Token: s3cret' http://127.0.0.1" }],
+    ['an authorization', 'x', { error: new Error('refused (Authorization: Bearer s3cret)') }],
+    ['a token in a record', 'x', { request: { Name: 'a', Token: 's3cret' } }],
+    ['a token in a quoted body', 'cannot read {"SecretID": "s3cret"}', undefined],
+  ])('%s', (_, message, fields) => {
+    const line = open().write(message, fields);
+    expect(line).not.toContain('s3cret');
+    expect(line).toContain('<hidden>');
+  });
+
+  test('a secret of the agent, wherever it stands', () => {
+    const secret = 'c2VjcmV0"\\ko=';
+    expect(open([secret]).write(`peer said ${secret}`, { a: { b: [secret] } })).not.toContain('ko=');
+  });
+});
+
+test.each([
+  ["Updated agent's ACL token", { token: 'default' }],
+  ['set -token or CONSUL_HTTP_TOKEN to use another token', { method: 'GET', url: '/v1/acl/token/self' }],
+  ['cannot reach http://127.0.0.1:8500/a@b', undefined],
+])('%s is written as it is', (message, fields) => {
+  expect(open(['short']).write(message, fields)).not.toContain('hidden');
+});
+
+test('a secret that the length limit divides is still hidden', () => {
+  const padding = 'x'.repeat(logValueLengthMax - 20);
+  expect(open().write(`${padding} http://u:s3cret${'y'.repeat(100)}@host`)).not.toContain('s3cret');
+});
+
+// With a quadratic pattern, each of these inputs takes minutes and exceeds the test timeout.
+test.each(['token', 'a', '-', ' -token', ' ', '\\', '"secret', 'secret', '://a:', ':', 'authorization ', 'token="'])(
+  'redaction of a megabyte of %j finishes',
+  (unit) => {
+    const repeated = unit.repeat(1_000_000 / unit.length);
+    for (const prefix of ['', '"', ' -', ' -token ', '://', 'authorization:']) {
+      expect(withoutSecrets(`?token=s3cret ${prefix}${repeated}`, [])).toMatch(/^\?token=<hidden> /);
+    }
+  },
+);
+
+test('whatever is hidden, the line stays readable', () => {
+  const word = constantFrom(
+    'token=',
+    'secret_key="',
+    'n',
+    '"',
+    '\\',
+    '\n',
+    ' ',
+    '://a:',
+    '@',
+    'Bearer ',
+    'x1',
+    '"Token":',
+    '"password":',
+    '-token ',
+  );
+  const text = array(word, { maxLength: 12 }).map((words) => words.join(''));
+  assert(
+    property(text, text, text, (message, field, secret) => {
+      const lines = open([secret.padEnd(8, 'n')]).write(message, { field });
+      expect(lines).toContain('agent');
+    }),
+    { numRuns: 300 },
+  );
+});

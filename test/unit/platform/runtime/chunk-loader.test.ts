@@ -1,0 +1,39 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { loadPart } from '../../../../src/platform/runtime/chunk-loader.ts';
+import { partOf } from '../../../helpers/part.ts';
+
+let folder: string;
+
+beforeEach(() => {
+  // Compiled code would be kept later, in a folder that is gone.
+  vi.useFakeTimers();
+  vi.spyOn(process, 'once').mockReturnValue(process);
+  folder = mkdtempSync(join(tmpdir(), 'portolan-parts-'));
+});
+
+afterEach(() => {
+  vi.useRealTimers();
+  vi.restoreAllMocks();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+test('a part that is first needed after an upgrade has removed its file', () => {
+  writeFileSync(join(folder, 'first-A.cjs'), partOf('exports.ask=()=>portolanLoadPart("later-A.cjs");'));
+  writeFileSync(join(folder, 'later-A.cjs'), partOf('exports.answer=42;'));
+  writeFileSync(join(folder, 'process-A.cjs'), partOf('exports.load=()=>portolanLoadPart("first-A.cjs");'));
+  const process = loadPart(folder, 'process-A.cjs') as { load(): { ask(): unknown } };
+  const first = process.load();
+  rmSync(folder, { recursive: true });
+  expect(first.ask()).toEqual({ answer: 42 });
+  expect(first.ask()).toEqual({ answer: 42 });
+});
+
+test('a part that cannot be read is missing each time, and there when it is', () => {
+  expect(() => loadPart(folder, 'missing-A.cjs')).toThrow('ENOENT');
+  expect(() => loadPart(folder, 'missing-A.cjs')).toThrow('ENOENT');
+  writeFileSync(join(folder, 'missing-A.cjs'), partOf('exports.answer=43;'));
+  expect(loadPart(folder, 'missing-A.cjs')).toEqual({ answer: 43 });
+});

@@ -1,0 +1,124 @@
+// V8 runs compiled code as it is given: only what is whole, of this source and nobody else's may come back.
+import {
+  chmodSync,
+  chownSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Script } from 'node:vm';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { keepCompiled, loadPart } from '../../../../src/platform/runtime/chunk-loader.ts';
+import { CodeCache, foldersOf } from '../../../../src/platform/runtime/code-cache.ts';
+import { partOf } from '../../../helpers/part.ts';
+
+const source = Buffer.from('(function answer() { return 42; })');
+const code = (): Buffer => new Script(source.toString()).createCachedData();
+const somebody = 12_345;
+const isRoot = process.getuid?.() === 0;
+
+let program: string;
+let cache: CodeCache;
+
+beforeEach(() => {
+  program = mkdtempSync(join(tmpdir(), 'portolan-code-cache-'));
+  cache = new CodeCache(foldersOf(program, {}));
+});
+afterEach(() => rmSync(program, { recursive: true, force: true }));
+
+const files = (): readonly string[] => readdirSync(join(program, 'cache')).map((name) => join(program, 'cache', name));
+
+describe('compiled code', () => {
+  test('comes back as it was, and V8 takes it', () => {
+    expect(cache.read('agent-AA.cjs', source)).toBeUndefined();
+    cache.write('agent-AA.cjs', source, code);
+    const cachedData = cache.read('agent-AA.cjs', source);
+    expect(new Script(source.toString(), { cachedData }).cachedDataRejected).toBe(false);
+  });
+
+  test.each([
+    ['small', ''],
+    ['large', ' '.repeat(200_000)],
+  ])('of a %s source is of no use for another, another part or when a bit is wrong', (_size, rest) => {
+    const source = Buffer.from(`(function answer() { return 42; })${rest}`);
+    const made = code();
+    cache.write('agent-AA.cjs', source, () => made);
+    expect(cache.read('agent-AA.cjs', source)).toEqual(made);
+    expect(cache.read('agent-AA.cjs', Buffer.from(source.toString().replace('42', '43')))).toBeUndefined();
+    expect(cache.read('agent-AB.cjs', source)).toBeUndefined();
+    const [file] = files();
+    const kept = readFileSync(file!);
+    for (const damaged of [
+      Buffer.alloc(0),
+      kept.subarray(0, 32),
+      kept.subarray(0, -1),
+      flipped(kept, kept.length >> 1),
+    ]) {
+      writeFileSync(file!, damaged);
+      expect(cache.read('agent-AA.cjs', source)).toBeUndefined();
+    }
+  });
+
+  test('is not taken where others could have written it', () => {
+    cache.write('agent-AA.cjs', source, code);
+    const [file] = files();
+    chmodSync(file!, 0o664);
+    expect(cache.read('agent-AA.cjs', source)).toBeUndefined();
+    chmodSync(file!, 0o644);
+    expect(cache.read('agent-AA.cjs', source)).toBeDefined();
+  });
+
+  test.runIf(isRoot)('is not taken from another user, and the own folder is used beside a program of somebody', () => {
+    cache.write('agent-AA.cjs', source, code);
+    chownSync(files()[0]!, somebody, somebody);
+    expect(cache.read('agent-AA.cjs', source)).toBeUndefined();
+    chownSync(program, somebody, somebody);
+    expect(foldersOf(program, { HOME: program })).toMatchObject([{ isOurs: false, owner: somebody }]);
+    const home = join(program, 'home');
+    mkdirSync(home);
+    expect(foldersOf(program, { HOME: home })[1]).toMatchObject({ isOurs: true, path: join(home, '.cache/portolan') });
+  });
+
+  test('of a former build goes when the next is kept, and nothing half written stays', () => {
+    cache.write('agent-AA.cjs', source, code);
+    cache.write('table-AA.cjs', source, code);
+    cache.write('agent-BB.cjs', source, code);
+    cache.write('agent-CC.cjs', source, () => {
+      throw new Error('out of memory');
+    });
+    expect(files().map((file) => /(\w+-\w+)\.cjs/.exec(file)![1])).toEqual(['agent-BB', 'table-AA']);
+  });
+
+  test('is not kept, without a word, where no folder can be made', () => {
+    writeFileSync(join(program, 'cache'), 'a file');
+    cache.write('agent-AA.cjs', source, code);
+    expect(cache.read('agent-AA.cjs', source)).toBeUndefined();
+  });
+});
+
+test('a part runs once, knows where it is, loads others, and is kept when the start is over', () => {
+  writeFileSync(
+    join(program, 'one-1.cjs'),
+    partOf('exports.two = portolanLoadPart("two-2.cjs"); exports.file = __filename;'),
+  );
+  writeFileSync(join(program, 'two-2.cjs'), partOf('module.exports = { path: require("node:path") };'));
+  const one = loadPart(program, 'one-1.cjs') as { two: unknown; file: string };
+  expect(one.file).toBe(join(program, 'one-1.cjs'));
+  expect(one.two).toHaveProperty('path.join');
+  expect(loadPart(program, 'one-1.cjs')).toBe(one);
+  expect(loadPart(program, 'two-2.cjs')).toBe(one.two);
+  expect(readdirSync(program)).not.toContain('cache');
+  keepCompiled();
+  expect(files().map((file) => /(\w+-\d)\.cjs/.exec(file)![1])).toEqual(['one-1', 'two-2']);
+});
+
+function flipped(bytes: Buffer, at: number): Buffer {
+  const copy = Buffer.from(bytes);
+  copy[at]! ^= 1;
+  return copy;
+}

@@ -1,0 +1,81 @@
+import { execFileSync } from 'node:child_process';
+import { closeSync, constants, mkdtempSync, openSync, readFileSync, readSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Writable } from 'node:stream';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { StandardOutput } from '../../../../src/platform/runtime/standard-output.ts';
+
+let folder: string;
+/** What went by Node's stream. */
+let streamed: string[];
+
+const openStream = (): NodeJS.WriteStream => {
+  const stream = new Writable({
+    write(chunk: Buffer, _, done) {
+      if (chunk.length > 0) streamed.push(chunk.toString());
+      done();
+    },
+  });
+  return stream as unknown as NodeJS.WriteStream;
+};
+
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'portolan-output-'));
+  streamed = [];
+});
+afterEach(() => rmSync(folder, { recursive: true, force: true }));
+
+test('short texts need no stream; what follows them goes by it, in order', async () => {
+  const path = join(folder, 'out');
+  const descriptor = openSync(path, 'w');
+  const output = new StandardOutput(descriptor, openStream);
+  output.write('first ä\n');
+  output.write(Buffer.from('second\n'));
+  expect(streamed).toEqual([]);
+  const long = 'x'.repeat(5_000);
+  output.write(long);
+  output.write('last');
+  await output.flushed();
+  closeSync(descriptor);
+  expect(readFileSync(path, 'utf8')).toBe('first ä\nsecond\n');
+  expect(streamed).toEqual([long, 'last']);
+});
+
+test('a reader that is behind holds nobody up: the stream takes the rest', async () => {
+  const path = join(folder, 'pipe');
+  execFileSync('mkfifo', [path]);
+  const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  const full = openSync(path, constants.O_WRONLY | constants.O_NONBLOCK);
+  // Until it takes no more.
+  const filler = new StandardOutput(full, openStream);
+  while (streamed.length === 0) new StandardOutput(full, openStream).write('x'.repeat(4_096));
+  streamed = [];
+  filler.write('late');
+  await filler.flushed();
+  expect(streamed).toEqual(['late']);
+  expect(readSync(reader, Buffer.alloc(1))).toBe(1);
+  closeSync(full);
+  closeSync(reader);
+});
+
+test('a reader that has gone is for the stream to tell of', () => {
+  const path = join(folder, 'pipe');
+  execFileSync('mkfifo', [path]);
+  const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  const descriptor = openSync(path, constants.O_WRONLY);
+  closeSync(reader);
+  new StandardOutput(descriptor, openStream).write('unread');
+  closeSync(descriptor);
+  expect(streamed).toEqual(['unread']);
+});
+
+test.each([
+  { device: '/dev/null', expected: [] },
+  { device: '/dev/zero', expected: ['short'] },
+])('of all devices only /dev/null is known to be no terminal: $device', ({ device, expected }) => {
+  const descriptor = openSync(device, 'w');
+  new StandardOutput(descriptor, openStream).write('short');
+  closeSync(descriptor);
+  expect(streamed).toEqual(expected);
+});

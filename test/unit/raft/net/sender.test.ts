@@ -1,0 +1,25 @@
+import { expect, test } from 'vitest';
+import type { RaftEvent } from '../../../../src/raft/core/actions.ts';
+import type { LogStore, RaftRequest, RaftResponse, SnapshotStore } from '../../../../src/raft/index.ts';
+import { Sender } from '../../../../src/raft/net/sender.ts';
+import { command, nobody, quiet } from '../support.ts';
+
+test('a run of large entries is cut to a request that a follower accepts', async () => {
+  const Data = Buffer.alloc(20 * 1024 * 1024);
+  const log: Pick<LogStore, 'read'> = { read: async (from) => [{ ...command(from), Data }] };
+  const sent: (number | undefined)[] = [];
+  const call = async (_: unknown, message: RaftRequest): Promise<RaftResponse> => {
+    if (message.rpc === 'appendEntries') sent.push(message.request.Entries?.length);
+    return { rpc: 'appendEntries', response: { Success: true } } as RaftResponse;
+  };
+  const event = await new Promise<RaftEvent>((tell) => {
+    const stores = { log: log as LogStore, snapshots: {} as SnapshotStore };
+    new Sender({ address: 'a:8300', ...stores, transport: { ...nobody, call }, logger: quiet, tell }).send(
+      1,
+      { id: 'b', address: 'b:8300' },
+      { rpc: 'appendEntries', heartbeat: false, term: 1, prev: { index: 10, term: 1 }, through: 20, commitIndex: 0 },
+    );
+  });
+  expect(sent).toEqual([2]);
+  expect(event).toMatchObject({ kind: 'response', sentIndex: 12 });
+});

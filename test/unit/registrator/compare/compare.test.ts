@@ -1,0 +1,279 @@
+// What a client would see change if this registrator took another's place: services as registrator registers them
+// beside what the mapping makes of the same containers.
+import { describe, expect, test } from 'vitest';
+import {
+  byCause,
+  causeOf,
+  compare,
+  type Comparison,
+  type HeldService,
+  type RegistratorOptions,
+  settingsOf,
+} from '../../../../src/registrator/index.ts';
+import { type Box, hostAddress, inspectOf, map, optionsOf } from '../support.ts';
+
+const web: Box = { name: 'web1', image: 'acme/web:1', publish: { 80: ['8080'] } };
+
+/** As gliderlabs/registrator has it: no marks of ours. */
+function held(id: string, name: string, port: number, more: Partial<HeldService> = {}): HeldService {
+  return { id, name, address: hostAddress, port, tags: [], meta: {}, checks: new Map(), ...more };
+}
+const check = (type: string) => ({ status: 'passing', output: '', type });
+
+function compared(
+  boxes: readonly Box[],
+  registered: readonly HeldService[],
+  options: Partial<RegistratorOptions> = {},
+): Comparison {
+  const settings = settingsOf(optionsOf(options), { id: 'ENGINE', name: 'reghost', podman: false });
+  const containers = boxes.map((box) => ({ inspect: inspectOf(box), mapping: map(box, options) }));
+  return compare({ settings, containers }, new Map(registered.map((each) => [each.id, each])));
+}
+
+/** `what: registered -> portolan`, then what to set. */
+const told = ({ differences }: Comparison): string[][] =>
+  differences.map(({ what, registered, portolan, set }) => [
+    `${what}: ${registered || 'none'} -> ${portolan || 'none'}`,
+    ...set.map(({ name, value = '' }) => `${name}=${value}`),
+  ]);
+
+describe('no difference', () => {
+  test('what registrator makes of usual containers', () => {
+    const several = { name: 'db', image: 'acme/two', publish: { 80: ['1080'], 443: ['1443'], '53/udp': ['53'] } };
+    const result = compared(
+      [web, several],
+      [
+        held('reghost:web1:80', 'web', 8080),
+        held('reghost:db:80', 'two-80', 1080),
+        held('reghost:db:443', 'two-443', 1443),
+        held('reghost:db:53:udp', 'two-53', 53, { tags: ['udp'] }),
+      ],
+    );
+    expect(result).toEqual({ wanted: 4, same: 4, differences: [], others: [] });
+  });
+
+  test('tags in another order, variables of checks in the metadata, an agent that does not tell types of checks', () => {
+    const box = {
+      ...web,
+      env: ['SERVICE_TAGS=a,b', 'SERVICE_REGION=eu', 'SERVICE_CHECK_HTTP=/health', 'SERVICE_CHECK_INTERVAL=5s'],
+    };
+    const registered = held('reghost:web1:80', 'web', 8080, {
+      tags: ['b', 'a'],
+      meta: { region: 'eu', check_http: '/health', check_interval: '5s' },
+      checks: new Map([['service:reghost:web1:80', check('')]]),
+    });
+    expect(compared([box], [registered]).differences).toEqual([]);
+  });
+
+  test('what another registrator of ours holds, with its marks and what it says of a paused container', () => {
+    const { definition } = map(web).services[0]!;
+    const registered = held('reghost:web1:80', 'web', 8080, {
+      meta: { ...definition.meta },
+      checks: new Map([['service:reghost:web1:80:container', check('ttl')]]),
+    });
+    expect(compared([web], [registered]).differences).toEqual([]);
+  });
+
+  test('services that no registrator made stay as they are', () => {
+    const others = [
+      held('postgres', 'postgres', 5432),
+      held('otherhost:gone:80', 'web', 80),
+      held('own:x', 'x', 1, {
+        meta: { 'portolan-engine': 'OTHER', 'portolan-container': 'c', 'portolan-port': '80/tcp' },
+      }),
+    ];
+    const result = compared([web], [held('reghost:web1:80', 'web', 8080), ...others]);
+    expect(result).toEqual({ wanted: 1, same: 1, differences: [], others });
+  });
+});
+
+describe('one difference, with what keeps things as they are', () => {
+  const cases: readonly (readonly [
+    title: string,
+    box: Box,
+    registered: Partial<HeldService>,
+    told: readonly (readonly string[])[],
+    options?: Partial<RegistratorOptions>,
+  ])[] = [
+    ['another name', web, { name: 'shop' }, [['name: shop -> web', 'SERVICE_NAME=shop']]],
+    [
+      'a name with the port, where Portolan was told to leave it out',
+      { ...web, publish: { 80: ['8080'], 443: ['8443'] }, labels: { SERVICE_443_IGNORE: '1' } },
+      { name: 'web-80' },
+      [['name: web-80 -> web', '-naming=compatible', 'SERVICE_NAME=web-80']],
+      { naming: 'never' },
+    ],
+    [
+      'the name of the image, where Portolan was told to take that of compose',
+      { ...web, labels: { 'com.docker.compose.service': 'front' } },
+      {},
+      [['name: web -> front', '-name-from=image', 'SERVICE_NAME=web']],
+      { nameFrom: ['compose', 'image'] },
+    ],
+    [
+      'another address',
+      web,
+      { address: '10.1.1.1' },
+      [['address: 10.1.1.1 -> 10.99.0.10', '-ip=10.1.1.1', 'SERVICE_IP=10.1.1.1']],
+    ],
+    [
+      'another address than a label says',
+      { ...web, labels: { SERVICE_IP: '10.2.2.2' } },
+      {},
+      [['address: 10.99.0.10 -> 10.2.2.2', 'SERVICE_IP=10.99.0.10']],
+    ],
+    ['no address', web, { address: '' }, [['address: none -> 10.99.0.10']]],
+    [
+      'the address of the container with the port of the host, as in user networks',
+      { ...web, mode: 'n1' },
+      { address: '172.18.0.2' },
+      [['address: 172.18.0.2 -> 10.99.0.10', 'SERVICE_IP=172.18.0.2']],
+    ],
+    [
+      'the address and port of the container',
+      web,
+      { address: '172.17.0.2', port: 80 },
+      [['address: 172.17.0.2:80 -> 10.99.0.10:8080', '-internal=true', 'SERVICE_INTERNAL=true']],
+    ],
+    [
+      'what the host publishes, where Portolan was told to register the container',
+      web,
+      {},
+      [['address: 10.99.0.10:8080 -> 172.17.0.2:80', '-internal=false', 'SERVICE_INTERNAL=false']],
+      { internal: true },
+    ],
+    ['the port of an earlier run', web, { port: 32768 }, [['port: 32768 -> 8080']]],
+    [
+      'one address, where the host has two',
+      web,
+      {},
+      [['IPv6 address: none -> 2001:db8::1', '-ip=10.99.0.10', 'SERVICE_IP=10.99.0.10']],
+      { hostAddress: () => ({ ipv4: hostAddress, ipv6: '2001:db8::1', source: 'eth0' }) },
+    ],
+    [
+      'a tag too few',
+      { ...web, labels: { SERVICE_TAGS: 'a,b' } },
+      { tags: ['a'] },
+      [['tag: none -> b', 'SERVICE_TAGS=a']],
+    ],
+    ['a tag too many', web, { tags: ['x,y'] }, [['tag: x,y -> none', String.raw`SERVICE_TAGS=x\,y`]]],
+    ['a tag of a flag', web, {}, [['tag: none -> all', '-tags=']], { tags: 'all' }],
+    ['other metadata', web, { meta: { region: 'eu' } }, [['metadata region: eu -> none', 'SERVICE_REGION=eu']]],
+    ['no metadata', { ...web, env: ['SERVICE_REGION=eu'] }, {}, [['metadata region: none -> eu']]],
+    [
+      'a HEALTHCHECK that nobody registered',
+      { ...web, health: 'healthy' },
+      {},
+      [['check: none -> ttl, Docker HEALTHCHECK', 'SERVICE_CHECK_HEALTH=false']],
+    ],
+    [
+      'a script check, where Portolan may run none',
+      { ...web, env: ['SERVICE_CHECK_SCRIPT=true'] },
+      { checks: new Map([['service:reghost:web1:80', check('script')]]) },
+      [['check: none -> ttl, Check that does not run'], ['check: script -> none', '-script-checks=true']],
+    ],
+    [
+      'a check that nobody asked for',
+      web,
+      { checks: new Map([['service:reghost:web1:80', check('tcp')]]) },
+      [['check: tcp -> none', 'SERVICE_80_CHECK_TCP=']],
+    ],
+  ];
+  test.each(cases.map(([title, ...rest]) => ({ title, rest })))('$title', ({ rest }) => {
+    const [box, registered, expected, options] = rest;
+    const result = compared([box], [held('reghost:web1:80', 'web', 8080, registered)], options);
+    expect(told(result)).toEqual(expected);
+    expect(result).toMatchObject({ wanted: 1, same: 0, others: [] });
+    expect(result.differences[0]).toMatchObject({ service: 'reghost:web1:80', container: 'web1' });
+  });
+});
+
+describe('services of one side alone', () => {
+  test('a container that registrator missed', () => {
+    const result = compared([web], []);
+    expect(told(result)).toEqual([['service: none -> web at 10.99.0.10:8080', 'SERVICE_IGNORE=true']]);
+    expect(result.same).toBe(0);
+  });
+
+  test('only containers with a name: -explicit', () => {
+    const named = { name: 'named', publish: { 80: ['1'] }, labels: { SERVICE_NAME: 'shop' } };
+    const [difference] = told(compared([web, named], [held('reghost:named:80', 'shop', 1)]));
+    expect(difference).toEqual(['service: none -> web at 10.99.0.10:8080', '-explicit=true', 'SERVICE_IGNORE=true']);
+  });
+
+  test('a port published twice, of which registrator has the last', () => {
+    const result = compared([{ ...web, publish: { 80: ['9001', '9002'] } }], [held('reghost:web1:80', 'web', 9002)]);
+    expect(result.differences.map(({ because }) => because)).toEqual([
+      'the port is published several times; registrator registers one of them',
+      'the port is published several times; registrator registers one of them',
+    ]);
+  });
+
+  test('a ghost: -cleanup removes it', () => {
+    const ghost = held('reghost:gone:80', 'web', 8081);
+    const registered = [held('reghost:web1:80', 'web', 8080), ghost];
+    const [difference] = compared([web], registered).differences;
+    expect(difference).toMatchObject({
+      service: 'reghost:gone:80',
+      container: '',
+      registered: 'web at 10.99.0.10:8081',
+      because: 'left behind: no container gone runs here',
+      set: [{ name: '-cleanup', key: 'registrator.cleanup', value: 'true' }],
+    });
+    const [cleaned] = compared([web], registered, { importLeftovers: true }).differences;
+    expect(cleaned).toMatchObject({ because: expect.stringContaining('Portolan removes it'), set: [] });
+  });
+
+  test('a port that Portolan leaves out, with its own reason', () => {
+    const local = { ...web, publish: { 80: ['127.0.0.1:9000'] } };
+    const [difference] = compared(
+      [local],
+      [held('reghost:web1:80', 'web', 9000, { address: '127.0.0.1' })],
+    ).differences;
+    expect(difference).toMatchObject({
+      container: 'web1',
+      because: 'bound to 127.0.0.1, which only this host can reach',
+    });
+    expect(difference!.set.map(({ name }) => name)).toEqual(['80/tcp', '-loopback']);
+  });
+
+  test('the same service under another ID is one difference, not two', () => {
+    expect(told(compared([web], [held('front', 'web', 8080)]))).toEqual([
+      ['id: front -> reghost:web1:80', 'SERVICE_ID=front'],
+    ]);
+  });
+});
+
+describe('causes', () => {
+  const second = { name: 'web2', image: 'acme/web:1', publish: { 80: ['8082'] } };
+
+  test('another host name is one difference, and the services are compared all the same', () => {
+    const result = compared([web, second], [held('3f2a:web1:80', 'web', 8080), held('3f2a:web2:80', 'shop', 8082)]);
+    expect(told(result)).toEqual([
+      ['host name: 3f2a -> reghost', '-hostname=3f2a'],
+      ['name: shop -> web', 'SERVICE_NAME=shop'],
+    ]);
+  });
+
+  test('registered twice, by a registrator that was made anew', () => {
+    const result = compared([web], [held('reghost:web1:80', 'web', 8080), held('3f2a:web1:80', 'web', 8080)]);
+    expect(result.differences).toMatchObject([{ service: '3f2a:web1:80', because: expect.stringContaining('twice') }]);
+  });
+
+  test('what one flag settles is one cause for all services; a label is for one service', () => {
+    const at = { address: '10.1.1.1', tags: ['all'] };
+    const { differences } = compared(
+      [web, second],
+      [held('reghost:web1:80', 'shop', 8080, at), held('reghost:web2:80', 'shop', 8082, at)],
+    );
+    expect(
+      byCause(differences).map(({ what, services }) => [what, services.map(({ container }) => container)]),
+    ).toEqual([
+      ['name', ['web1']],
+      ['address', ['web1', 'web2']],
+      ['tag', ['web1', 'web2']],
+      ['name', ['web2']],
+    ]);
+    expect(new Set(differences.map(causeOf)).size).toBe(4);
+  });
+});

@@ -1,0 +1,296 @@
+// Checks from variables and labels: each of registrator's, and those it does not have.
+import { describe, expect, test } from 'vitest';
+import type { CheckDefinition } from '../../../../src/model/index.ts';
+import type { FedCheck, Mapping, RegistratorOptions } from '../../../../src/registrator/index.ts';
+import { needsShell, splitWords } from '../../../../src/registrator/labels/shell-words.ts';
+import { checkWords } from '../../../../src/registrator/mapping/checks.ts';
+import { type Box, idOf, map } from '../support.ts';
+
+const publish = { '80': ['8080'] };
+const id = 'service:reghost:w1:80';
+function mapped(env: readonly string[], options: Partial<RegistratorOptions> = {}, box: Box = {}): Mapping {
+  return map({ publish, env: env.map((each) => `SERVICE_CHECK_${each}`), ...box }, options);
+}
+function checks(
+  env: readonly string[],
+  options: Partial<RegistratorOptions> = {},
+  box: Box = {},
+): readonly CheckDefinition[] {
+  return mapped(env, options, box).services[0]!.definition.checks!;
+}
+const at = '10.99.0.10:8080';
+const http = { id, intervalMs: 10_000, http: `http://${at}/path` };
+
+describe('checks', () => {
+  const rows: readonly (readonly [
+    string,
+    readonly string[],
+    Partial<CheckDefinition>,
+    Partial<RegistratorOptions>?,
+  ])[] = [
+    ['CHECK_HTTP=/path', ['HTTP=/path'], http],
+    ['CHECK_HTTP without slash is joined with one', ['HTTP=path'], http],
+    [
+      'CHECK_TIMEOUT, CHECK_HTTP_METHOD',
+      ['HTTP=/path', 'TIMEOUT=3s', 'HTTP_METHOD=head'],
+      { ...http, timeoutMs: 3000, method: 'HEAD' },
+    ],
+    [
+      'CHECK_HTTPS=/path, CHECK_HTTPS_METHOD',
+      ['HTTPS=/path', 'HTTPS_METHOD=PUT'],
+      { id, intervalMs: 10_000, http: `https://${at}/path`, method: 'PUT' },
+    ],
+    [
+      'CHECK_CMD=cmd',
+      ['CMD=cmd'],
+      { id, intervalMs: 10_000, scriptArgs: ['check-cmd', idOf('w1').slice(0, 12), '80', 'cmd'] },
+      { scriptChecks: true },
+    ],
+    [
+      'CHECK_SCRIPT=cmd after replacing $SERVICE_IP, $SERVICE_PORT (through a shell)',
+      ['SCRIPT=nc -z $SERVICE_IP $SERVICE_PORT ${SERVICE_ID} $CONTAINER_ID'],
+      { id, intervalMs: 10_000, scriptArgs: ['sh', '-c', `nc -z 10.99.0.10 8080 reghost:w1:80 ${idOf('w1')}`] },
+      { scriptChecks: true },
+    ],
+    ['CHECK_TTL=30s', ['TTL=30s'], { id, ttlMs: 30_000 }],
+    ['CHECK_TCP=anything', ['TCP=yes'], { id, intervalMs: 10_000, tcp: at }],
+    ['CHECK_GRPC=anything', ['GRPC=1', 'TIMEOUT=1s'], { id, intervalMs: 10_000, grpc: at, timeoutMs: 1000 }],
+    [
+      'CHECK_GRPC_USE_TLS, CHECK_TLS_SKIP_VERIFY',
+      ['GRPC=1', 'GRPC_USE_TLS=1', 'TLS_SKIP_VERIFY=1'],
+      { id, intervalMs: 10_000, grpc: at, grpcUseTls: true, tlsSkipVerify: true },
+    ],
+    [
+      'CHECK_DOCKER',
+      ['DOCKER=curl -f http://localhost/'],
+      { id, intervalMs: 10_000, dockerContainerId: idOf('w1'), scriptArgs: ['curl', '-f', 'http://localhost/'] },
+    ],
+    [
+      'CHECK_INTERVAL, CHECK_INITIAL_STATUS, CHECK_DEREGISTER_AFTER',
+      ['TCP=1', 'INTERVAL=1m', 'INITIAL_STATUS=passing', 'DEREGISTER_AFTER=10m'],
+      { id, intervalMs: 60_000, status: 'passing', deregisterCriticalServiceAfterMs: 600_000, tcp: at },
+    ],
+    ['the first kind in order wins', ['TCP=1', 'HTTP=/path'], http],
+  ];
+  test.each(rows.map(([title, ...row]) => [title, row] as const))('%s', (_, [env, expected, options]) => {
+    expect(checks(env, options)).toEqual([expected]);
+  });
+
+  test('without one of the check kinds the others create no check', () => {
+    expect(checks(['INTERVAL=1s', 'TIMEOUT=1s', 'INITIAL_STATUS=passing'])).toEqual([]);
+  });
+  test('every key has a port form', () => {
+    expect(map({ publish, env: ['SERVICE_80_CHECK_HTTP=/path'] }).services[0]?.definition.checks).toEqual([http]);
+  });
+  test('a general SERVICE_CHECK_HTTP applies to every port of the container', () => {
+    const { services } = map({ publish: { '80': ['8080'], '81': ['8081'] }, env: ['SERVICE_CHECK_HTTP=/'] });
+    expect(services.map(({ definition }) => definition.checks?.[0]?.http)).toEqual([
+      `http://${at}/`,
+      'http://10.99.0.10:8081/',
+    ]);
+  });
+  test('IPv6 is bracketed', () => {
+    expect(checks(['TCP=1'], { ip: '2001:db8::1' })[0]?.tcp).toBe('[2001:db8::1]:8080');
+  });
+  test('script checks off: no check runs, a warning on the service says why, and a note', () => {
+    const mapping = mapped(['SCRIPT=true']);
+    expect(mapping.services[0]?.fed).toEqual([
+      { checkId: `${id}:note`, status: 'warning', output: expect.stringContaining('enable_script_checks') },
+    ]);
+    expect(mapping.services[0]?.definition.checks).toHaveLength(1);
+    expect(mapping.notes[0]).toContain('enable_script_checks');
+  });
+  test.each(['INTERVAL=bogus', 'TIMEOUT=5', 'INITIAL_STATUS=up', 'HEADERS=nope'])(
+    'a bad %s never loses the service: a critical note takes the place of the check',
+    (bad) => {
+      const mapping = mapped(['HTTP=/', bad]);
+      expect(mapping.services[0]?.definition.checks).toMatchObject([{ id: `${id}:note`, status: 'critical' }]);
+      expect(mapping.services[0]?.fed[0]).toMatchObject({ status: 'critical' });
+      expect(mapping.services[0]?.fed[0]?.output).toContain('SERVICE_CHECK_');
+    },
+  );
+});
+
+describe('the HEALTHCHECK mirror', () => {
+  const mirror = (box: Box, options: Partial<RegistratorOptions> = {}): string | undefined =>
+    map({ publish, ...box }, options).services[0]?.fed.map(({ status, output }) => `${status} ${output}`)[0];
+
+  test('starting, healthy, unhealthy with the last output', () => {
+    expect(mirror({ health: 'starting' })).toContain('critical');
+    expect(mirror({ health: 'starting' }, { healthStarting: 'passing' })).toContain('passing');
+    expect(mirror({ health: 'starting', env: ['SERVICE_CHECK_HEALTH_STARTING=warning'] })).toContain('warning');
+    expect(mirror({ health: 'healthy', healthOutput: 'fine\n' })).toBe('passing fine');
+    expect(mirror({ health: 'unhealthy', healthOutput: 'broken' })).toBe('critical broken');
+    expect(mirror({})).toBeUndefined();
+    expect(mirror({ health: 'healthy' }, { healthcheck: false })).toBeUndefined();
+    expect(mirror({ health: 'healthy', env: ['SERVICE_CHECK_HEALTH=false'] })).toBeUndefined();
+  });
+  test('a long wait for the first probe says how long, and what makes the service found meanwhile', () => {
+    const slow: Box = { health: 'starting', healthIntervalMs: 300_000 };
+    expect(mirror(slow)).toContain('for the first time 5m0s after the start. SERVICE_CHECK_HEALTH_STARTING=passing');
+    expect(mirror({ ...slow, env: ['SERVICE_CHECK_HEALTH_STARTING=passing'] })).toBe(
+      'passing the HEALTHCHECK has not decided yet',
+    );
+    const [service] = map({ publish, ...slow }).services;
+    expect(service?.decisions.at(-1)?.set).toMatchObject([
+      { what: 'label', name: 'SERVICE_CHECK_HEALTH_STARTING', value: 'passing' },
+      { what: 'flag', name: '-health-starting', key: 'registrator.health_starting' },
+      { what: 'label', name: 'SERVICE_CHECK_HEALTH', value: 'false' },
+    ]);
+    const wrong = map({ publish, ...slow, env: ['SERVICE_CHECK_HEALTH_STARTING=up'] });
+    expect(wrong.notes).toEqual([expect.stringContaining('"up" is not passing, warning or critical')]);
+  });
+  test('a status change is no change of the definition', () => {
+    const definition = (health: 'healthy' | 'unhealthy'): unknown =>
+      map({ publish, health }).services[0]!.definition.meta;
+    expect(definition('healthy')).toEqual(definition('unhealthy'));
+  });
+  test('a paused container says "unhealthy" and means nothing', () => {
+    expect(map({ publish, health: 'unhealthy', paused: true }).services[0]?.fed[0]?.status).toBeUndefined();
+  });
+  test('delay until healthy', () => {
+    expect(map({ publish, health: 'starting' }, { delayUntilHealthy: true }).services).toEqual([]);
+    expect(
+      map({ publish, health: 'unhealthy' }, { delayUntilHealthy: true }, { everHealthy: true }).services,
+    ).toHaveLength(1);
+    expect(map({ publish }, { delayUntilHealthy: true }).services).toHaveLength(1);
+  });
+  test('what is fed stays below the output limit of agents', () => {
+    const output = map({ publish, health: 'healthy', healthOutput: 'x'.repeat(4099) }).services[0]!.fed[0]!.output;
+    expect(output.length).toBeLessThan(4096);
+  });
+});
+
+describe('labels that are not understood are seen on the service', () => {
+  const fed = (...env: string[]): readonly FedCheck[] => map({ publish, env }).services[0]!.fed;
+  test.each([
+    [['SERVICE_CHECK_HTPP=/health'], 'warning', 'no such check or option of one; did you mean SERVICE_CHECK_HTTP?'],
+    [['SERVICE_80_CHECK_2_TPC=1'], 'warning', 'did you mean SERVICE_80_CHECK_2_TCP?'],
+    [['SERVICE_CHECK_TCP=1', 'SERVICE_CHECK_RETRIES=3'], 'warning', 'SERVICE_CHECK_RETRIES: there is no such check'],
+    [['SERVICE_TEMPLATE_TAG=x'], 'warning', 'write SERVICE_TEMPLATE_TAGS'],
+    [['SERVICE_80_NAME_IGNORE=true'], 'warning', 'write SERVICE_80_NAME or SERVICE_80_IGNORE'],
+  ] as const)('%j', (env, status, output) => {
+    expect(fed(...env)).toEqual([{ checkId: `${id}:labels`, status, output: expect.stringContaining(output) }]);
+  });
+  test('in the dotted namespace', () => {
+    const { services, notes } = map({ publish, labels: { 'portolan.check.intervall': '5s' } });
+    expect(services[0]?.fed[0]?.output).toContain('did you mean portolan.check.interval?');
+    expect(notes).toEqual([services[0]?.fed[0]?.output]);
+  });
+  test('beside a HEALTHCHECK an unknown check costs nobody the service', () => {
+    const [service] = map({ publish, env: ['SERVICE_CHECK_HTPP=/'], health: 'healthy' }).services;
+    expect(service?.fed.map(({ status }) => status)).toEqual(['warning', 'passing']);
+  });
+  test('every known key is understood, and metadata is nobody’s error', () => {
+    const env = checkWords.map((word) => `SERVICE_CHECK_3_${word.toUpperCase()}=1`);
+    const all = fed(...env, 'SERVICE_CHECK_HEADER_X_A=b', 'SERVICE_REGION=eu', 'SERVICE_TEMPLATE_META_A=b');
+    expect(all.map(({ checkId }) => checkId)).not.toContain(`${id}:labels`);
+  });
+});
+
+describe('labels close to ours get a note, and do what they did', () => {
+  const notes = (...env: string[]): readonly string[] => map({ publish, env }).notes;
+  test.each([
+    ['SERVIEC_NAME=x', 'env SERVIEC_NAME is not read; did you mean SERVICE_NAME?'],
+    ['SERVICES_80_TAGS=x', 'env SERVICES_80_TAGS is not read; did you mean SERVICE_80_TAGS?'],
+    ['SERVCE_CHECK_HTTP=/', 'env SERVCE_CHECK_HTTP is not read; did you mean SERVICE_CHECK_HTTP?'],
+    ['SERVICE_NAEM=x', 'env SERVICE_NAEM becomes metadata; did you mean SERVICE_NAME?'],
+    ['SERVICE_TAG=x', 'env SERVICE_TAG becomes metadata; did you mean SERVICE_TAGS?'],
+    [
+      'SERVICE_TAGS={{.Config.Hostname}}',
+      'env SERVICE_TAGS is taken as it is; for a template write SERVICE_TEMPLATE_TAGS',
+    ],
+    ['SERVICE_8080_NAME=x', "env SERVICE_8080_NAME: 8080 is the host's port; write the container's, 80"],
+    ['SERVICE_443_NAME=x', 'env SERVICE_443_NAME: the container has no port 443, only 80/tcp'],
+  ])('%s', (entry, note) => {
+    expect(notes(entry)).toEqual([note]);
+  });
+  test.each([
+    'DEVICE_NAME=x',
+    'SERVER_NAME=x',
+    'SERVICE_GAME=x',
+    'SERVICE_ZONE=a',
+    'SERVICE_443_IGNORE=1',
+    'service_name=x',
+  ])('%s is somebody else’s, or right', (entry) => {
+    expect(notes(entry)).toEqual([]);
+  });
+});
+
+describe('beyond registrator', () => {
+  const argv = (...env: string[]): readonly string[] | undefined => checks(env)[0]?.scriptArgs;
+  test('a shell when asked for or needed', () => {
+    expect(argv('EXEC=a "b c"')).toEqual(['a', 'b c']);
+    expect(argv('DOCKER=a | b')).toEqual(['/bin/sh', '-c', 'a | b']);
+    expect(argv('DOCKER=a | b', 'SHELL=false')).toEqual(['a', '|', 'b']);
+    expect(argv('DOCKER=a b', 'SHELL=/bin/bash')).toEqual(['/bin/bash', '-c', 'a b']);
+    expect(argv('DOCKER=a b', 'SHELL=true')).toEqual(['/bin/sh', '-c', 'a b']);
+    expect(checks(['DOCKER=a "b'])[0]?.id).toBe(`${id}:note`);
+    expect(mapped(['DOCKER=a'], { execChecks: false }).notes[0]).toContain('commands in containers are off');
+  });
+  test('words and quotes', () => {
+    expect(splitWords(String.raw`a 'b c' "d \"e\" \x" f\ g ''`)).toEqual(['a', 'b c', String.raw`d "e" \x`, 'f g', '']);
+    expect(splitWords("a 'b")).toBeUndefined();
+    expect([needsShell('a "b|c"'), needsShell("a '$b'"), needsShell('a "$b"'), needsShell('a > b')]).toEqual([
+      false,
+      false,
+      true,
+      true,
+    ]);
+  });
+  test('several checks, headers, body, TLS; false and 0 disable', () => {
+    const list = checks([
+      '1_HTTP=/a',
+      '1_HEADER_X_KEY=v',
+      '1_BODY=b',
+      '1_TLS_SERVER_NAME=n',
+      '2_TCP=1',
+      '2_INTERVAL=3s',
+      'TTL=1m',
+    ]);
+    expect(list).toEqual([
+      { id, ttlMs: 60_000 },
+      {
+        id: `${id}:1`,
+        intervalMs: 10_000,
+        http: `http://${at}/a`,
+        header: { 'X-Key': ['v'] },
+        body: 'b',
+        tlsServerName: 'n',
+      },
+      { id: `${id}:2`, intervalMs: 3000, tcp: at },
+    ]);
+    expect(checks(['HTTP=/', 'HEADERS={"A":["1","2"]}'])[0]?.header).toEqual({ A: ['1', '2'] });
+    expect(checks(['TCP=false', 'GRPC=0'])).toEqual([]);
+  });
+  test('UDP ports get TCP checks only from a port-specific variable', () => {
+    const udp: Box = { publish: { '53/udp': ['53'] } };
+    expect(checks(['TCP=1'], {}, udp)).toEqual([]);
+    expect(map({ ...udp, env: ['SERVICE_53_CHECK_TCP=1'] }).services[0]?.definition.checks).toHaveLength(1);
+  });
+  test('a port is asked in its own protocol', () => {
+    const dns: Box = { publish: { '53/udp': ['53'], '53/tcp': ['53'] } };
+    const { services } = map({ ...dns, env: ['SERVICE_CHECK_TCP=1', 'SERVICE_CHECK_UDP=1'] });
+    const asked = services.map(({ definition }) => definition.checks?.map(({ tcp, udp }) => ({ tcp, udp })));
+    expect(asked).toHaveLength(2);
+    expect(asked).toContainEqual([{ tcp: undefined, udp: '10.99.0.10:53' }]);
+    expect(asked).toContainEqual([{ tcp: '10.99.0.10:53', udp: undefined }]);
+    const [service] = map({ publish, env: ['SERVICE_CHECK_UDP=1'] }).services;
+    expect(service?.definition.checks).toEqual([]);
+  });
+  test('check target', () => {
+    expect(checks(['TCP=1'], { checkTarget: 'container' })[0]?.tcp).toBe('172.17.0.2:80');
+    expect(checks(['TCP=1'], { checkTarget: 'loopback' })[0]?.tcp).toBe('127.0.0.1:8080');
+  });
+});
+
+test.each([
+  ['SERVICE_NAME="web"', { name: 'web' }],
+  ["SERVICE_TAGS='a,b'", { tags: ['a', 'b'] }],
+  ['SERVICE_NAME=“web” ', { name: 'web' }],
+  ['SERVICE_CHECK_HTTP="/health"', { checks: [{ http: `http://${at}/health` }] }],
+  ['SERVICE_IGNORE="false"', {}],
+  ['SERVICE_REGION=the "new" one', { meta: { region: 'the "new" one' } }],
+])('quotes that a shell would have taken away are no part of a value: %s', (env, expected) => {
+  expect(map({ publish, env: [env] }).services[0]?.definition).toMatchObject(expected);
+});

@@ -1,0 +1,705 @@
+// Which ports become services, and at which address: a case for every way to publish. Where registrator does otherwise,
+// the title says so.
+import { describe, expect, test } from 'vitest';
+import type { NetworkInspect } from '../../../../src/interfaces/index.ts';
+import type { HostAddress, RegistratorOptions } from '../../../../src/registrator/index.ts';
+import { pairBindings } from '../../../../src/registrator/mapping/bindings.ts';
+import { containerPort, parsePorts } from '../../../../src/registrator/mapping/container-port.ts';
+import { type Box, hostAddress, map, places } from '../support.ts';
+
+const two: Box = { image: 'acme/two', expose: ['80', '443'] };
+
+describe('which ports become services', () => {
+  interface Row {
+    readonly title: string;
+    readonly box: Box;
+    readonly options?: Partial<RegistratorOptions>;
+    readonly owner?: Box;
+    readonly expected: readonly string[];
+    readonly ids?: readonly string[];
+    readonly tags?: readonly (readonly string[])[];
+  }
+  const rows: readonly Row[] = [
+    {
+      title: 'two published ports: two services, names suffixed',
+      box: { ...two, publish: { '80': ['8080'], '443': ['8443'] } },
+      expected: [`two-80 ${hostAddress}:8080`, `two-443 ${hostAddress}:8443`],
+      ids: ['reghost:w1:80', 'reghost:w1:443'],
+    },
+    {
+      title: 'one of two exposed ports published: one service, no suffix',
+      box: { ...two, publish: { '80': ['8080'] } },
+      expected: [`two ${hostAddress}:8080`],
+    },
+    {
+      title: 'published and other ports IGNOREd: suffix stays: two-80',
+      box: { ...two, publish: { '80': ['8080'], '443': ['8443'] }, env: ['SERVICE_443_IGNORE=1'] },
+      expected: [`two-80 ${hostAddress}:8080`],
+    },
+    {
+      title: '-p 9001:80 -p 9002:80: two services, the dropped second binding is a defect',
+      box: { publish: { '80': ['9002', '9001'] } },
+      expected: [`one ${hostAddress}:9001`, `one ${hostAddress}:9002`],
+      ids: ['reghost:w1:80', 'reghost:w1:80:9002'],
+    },
+    {
+      title: 'port range -p 7000-7003:7000-7003: four services range-7000 ... range-7003',
+      box: {
+        image: 'acme/range',
+        publish: Object.fromEntries([7000, 7001, 7002, 7003].map((port) => [String(port), [String(port)]])),
+      },
+      expected: [7000, 7001, 7002, 7003].map((port) => `range-${port} ${hostAddress}:${port}`),
+    },
+    {
+      title: '53/tcp and 53/udp: same name udp-53, IDs ...:53 and ...:53:udp, tag udp on the second',
+      box: { image: 'acme/udp', publish: { '53/tcp': ['53'], '53/udp': ['53'] } },
+      expected: [`udp-53 ${hostAddress}:53`, `udp-53 ${hostAddress}:53`],
+      ids: ['reghost:w1:53', 'reghost:w1:53:udp'],
+      tags: [[], ['udp']],
+    },
+    {
+      title: '-P: as published, random host ports',
+      box: { ...two, publish: { '80': ['32768'], '443': ['32769'] } },
+      expected: [`two-80 ${hostAddress}:32768`, `two-443 ${hostAddress}:32769`],
+    },
+    {
+      title: 'host network, image EXPOSEs ports: registered with port = exposed number',
+      box: { ...two, mode: 'host' },
+      expected: [`two-80 ${hostAddress}:80`, `two-443 ${hostAddress}:443`],
+    },
+    {
+      title: 'host network, -p 8443:443: port 443 is registered',
+      box: { mode: 'host', publish: { '443': ['8443'] } },
+      expected: [`one ${hostAddress}:443`],
+    },
+    { title: 'host network, no EXPOSE, no -p: ignored', box: { mode: 'host' }, expected: [] },
+    {
+      title: 'network none, EXPOSE 80: skipped, the empty address is a defect',
+      box: { mode: 'none', expose: ['80'] },
+      expected: [],
+    },
+    {
+      title: "container:<other>, own EXPOSE 80: the owner's published port",
+      box: { mode: 'container:abc', expose: ['80'] },
+      owner: { name: 'owner', publish: { '80': ['8080'] } },
+      expected: [`one ${hostAddress}:8080`],
+    },
+    {
+      title: 'swarm ingress-mode task: ignored without -internal',
+      box: { expose: ['80'], mode: 'ingress', networks: { ingress: '10.0.0.5' }, runtime: { '80/tcp': null } },
+      expected: [],
+    },
+    {
+      title: 'swarm host-mode task works normally',
+      box: { publish: { '80': ['8086'] } },
+      expected: [`one ${hostAddress}:8086`],
+    },
+  ];
+  test.each(rows)('$title', ({ box, options, owner, expected, ids, tags }) => {
+    const mapping = map(box, options, owner === undefined ? {} : { owner });
+    expect(places(mapping)).toEqual(expected);
+    if (ids !== undefined) expect(mapping.services.map(({ id }) => id)).toEqual(ids);
+    if (tags !== undefined) expect(mapping.services.map(({ definition }) => definition.tags)).toEqual(tags);
+    if (expected.length === 0) expect(mapping.skipped.length).toBeGreaterThan(0);
+  });
+
+  test('-internal: exposed-but-unpublished ports count', () => {
+    expect(places(map({ ...two, publish: { '80': ['8080'] } }, { internal: true }))).toEqual([
+      'two-80 172.17.0.2:80',
+      'two-443 172.17.0.2:443',
+    ]);
+  });
+
+  test('what is left out says why and what to set', () => {
+    expect(map({ expose: ['80'] }).skipped).toEqual([
+      {
+        port: '80/tcp',
+        reason: 'not published on the host',
+        hint: 'publish it with -p or -P, or set SERVICE_INTERNAL=true',
+        set: [
+          { what: 'port', name: '80/tcp', value: '80', effect: 'publishes the port on this host' },
+          {
+            what: 'label',
+            name: 'SERVICE_INTERNAL',
+            value: 'true',
+            effect: 'registers the address that callers on the same container network use',
+          },
+          { what: 'label', name: 'SERVICE_IGNORE', value: 'yes', effect: 'says that this is meant' },
+        ],
+        meant: false,
+      },
+    ]);
+    expect(map({}).skipped[0]?.reason).toBe('no exposed or published ports');
+  });
+
+  test('what changes one port of several leaves the others alone', () => {
+    const [published, hidden] = [map({ ...two, publish: { '80': ['8080'] } })].flatMap((each) => [
+      each.services[0]!.decisions.find(({ what }) => what === 'name')?.set,
+      each.skipped[0]?.set.map(({ name }) => name),
+    ]);
+    expect(published).toEqual([{ what: 'label', name: 'SERVICE_NAME', value: 'two' }]);
+    expect(hidden).toEqual(['443/tcp', 'SERVICE_443_INTERNAL', 'SERVICE_443_IGNORE']);
+    const [first] = map({ ...two, publish: { '80': ['8080'], '443': ['8443'] } }).services;
+    expect(first?.decisions[0]?.set).toEqual([{ what: 'label', name: 'SERVICE_80_NAME', value: 'two-80' }]);
+  });
+
+  test('an unpublished port that is ignored on purpose is told as that', () => {
+    const [skipped] = map({ expose: ['80'], env: ['SERVICE_IGNORE=yes'] }).skipped;
+    expect(skipped).toMatchObject({ reason: 'ignored by env SERVICE_IGNORE', meant: true });
+  });
+});
+
+describe('address and port by network mode', () => {
+  interface Row {
+    readonly title: string;
+    readonly box: Box;
+    readonly owner?: Box;
+    /** With no option, with `-ip 1.2.3.4`, with `-internal`; null = not registered. */
+    readonly plain: string | null;
+    readonly ip: string | null;
+    readonly internal: string | null;
+  }
+  const host = (port: number): string => `${hostAddress}:${port}`;
+  const rows: readonly Row[] = [
+    {
+      title: 'bridge, -p 8080:80',
+      box: { publish: { '80': ['8080'] } },
+      plain: host(8080),
+      ip: '1.2.3.4:8080',
+      internal: '172.17.0.2:80',
+    },
+    {
+      title: 'bridge, EXPOSE 80 only',
+      box: { expose: ['80'] },
+      plain: null,
+      ip: null,
+      internal: '172.17.0.2:80',
+    },
+    {
+      title: '-p 127.0.0.1:9000:80 (skipped unless loopback is allowed)',
+      box: { publish: { '80': ['127.0.0.1:9000'] } },
+      plain: null,
+      ip: null,
+      internal: '172.17.0.2:80',
+    },
+    {
+      title: '-p 10.99.0.10:9003:80',
+      box: { publish: { '80': ['10.99.0.11:9003'] } },
+      plain: '10.99.0.11:9003',
+      ip: '1.2.3.4:9003',
+      internal: '172.17.0.2:80',
+    },
+    {
+      title: '-p [2001:db8:99::10]:9004:80',
+      box: { publish: { '80': ['[2001:db8:99::10]:9004'] } },
+      plain: '2001:db8:99::10:9004',
+      ip: '1.2.3.4:9004',
+      internal: '172.17.0.2:80',
+    },
+    {
+      title: '-p [::]:8088:80 (never registers ::; nobody answers there over IPv4)',
+      box: { publish: { '80': ['[::]:8088'] } },
+      plain: null,
+      ip: '1.2.3.4:8088',
+      internal: '172.17.0.2:80',
+    },
+    {
+      title: 'user network n1, -p 8081:80 (advertised address)',
+      box: { mode: 'n1', publish: { '80': ['8081'] } },
+      plain: host(8081),
+      ip: '1.2.3.4:8081',
+      internal: '172.18.0.2:80',
+    },
+    {
+      title: 'user network by id, -p 8084:80',
+      box: { mode: 'n1-id', networks: { n1: '172.18.0.2' }, publish: { '80': ['8084'] } },
+      plain: host(8084),
+      ip: '1.2.3.4:8084',
+      internal: '172.18.0.2:80',
+    },
+    {
+      title: 'overlay, -p 8087:80',
+      box: { mode: 'ov', networks: { ov: '10.0.1.2' }, publish: { '80': ['8087'] } },
+      plain: host(8087),
+      ip: '1.2.3.4:8087',
+      internal: '10.0.1.2:80',
+    },
+    {
+      title: 'default bridge + n2 connected, -p 8083:80',
+      box: { networks: { n2: '172.19.0.2', bridge: '172.17.0.2' }, publish: { '80': ['8083'] } },
+      plain: host(8083),
+      ip: '1.2.3.4:8083',
+      internal: '172.17.0.2:80',
+    },
+    {
+      title: 'n1 + n2 connected (the network mode names n2, never random)',
+      box: { mode: 'n2', networks: { n1: '172.18.0.2', n2: '172.19.0.2' }, publish: { '80': ['8083'] } },
+      plain: host(8083),
+      ip: '1.2.3.4:8083',
+      internal: '172.19.0.2:80',
+    },
+    {
+      title: 'host network, EXPOSE 80 (-internal: node address)',
+      box: { mode: 'host', expose: ['80'] },
+      plain: host(80),
+      ip: '1.2.3.4:80',
+      internal: host(80),
+    },
+    {
+      title: 'network none, EXPOSE 80 (skipped)',
+      box: { mode: 'none', expose: ['80'] },
+      plain: null,
+      ip: null,
+      internal: null,
+    },
+    {
+      title: "container: of a bridge container (the owner's publishing)",
+      box: { mode: 'container:abc', expose: ['80'] },
+      owner: { name: 'owner', publish: { '80': ['8080'] } },
+      plain: host(8080),
+      ip: '1.2.3.4:8080',
+      internal: '172.17.0.2:80',
+    },
+    {
+      title: 'container: of a user-network container',
+      box: { mode: 'container:abc', expose: ['80'] },
+      owner: { name: 'owner', mode: 'n1', publish: { '80': ['8080'] } },
+      plain: host(8080),
+      ip: '1.2.3.4:8080',
+      internal: '172.18.0.2:80',
+    },
+    {
+      title: 'swarm ingress task (its ingress address is not reachable by clients: skipped)',
+      box: { mode: 'ingress', networks: { ingress: '10.0.0.5' }, expose: ['80'], runtime: { '80/tcp': null } },
+      plain: null,
+      ip: null,
+      internal: null,
+    },
+    {
+      title: 'swarm host-mode task',
+      box: { mode: 'bridge', publish: { '80': ['8086'] } },
+      plain: host(8086),
+      ip: '1.2.3.4:8086',
+      internal: '172.17.0.2:80',
+    },
+    {
+      title: 'macvlan 10.99.0.77, EXPOSE 80 (container address always)',
+      box: { mode: 'lan', networks: { lan: '10.99.0.77' }, expose: ['80'], runtime: {} },
+      plain: '10.99.0.77:80',
+      ip: '10.99.0.77:80',
+      internal: '10.99.0.77:80',
+    },
+  ];
+  const place = (box: Box, options: Partial<RegistratorOptions>, owner: Box | undefined): string | null => {
+    const { services } = map(box, options, owner === undefined ? {} : { owner });
+    expect(services.length).toBeLessThan(2);
+    const definition = services[0]?.definition;
+    return definition === undefined ? null : `${definition.address}:${definition.port}`;
+  };
+  test.each(rows)('$title', ({ box, owner, plain, ip, internal }) => {
+    expect(place(box, {}, owner)).toBe(plain);
+    expect(place(box, { ip: '1.2.3.4' }, owner)).toBe(ip);
+    expect(place(box, { internal: true }, owner)).toBe(internal);
+  });
+});
+
+describe('which address', () => {
+  test('loopback is registered on request; nothing else ever is', () => {
+    const box: Box = { publish: { '80': ['127.0.0.1:9000'] } };
+    expect(places(map(box, { loopback: true, ip: '1.2.3.4' }))).toEqual(['one 127.0.0.1:9000']);
+    const unknown = map({ publish: { '80': ['8080'] } }, { hostAddress: () => ({ ipv4: '127.0.0.1', source: 'x' }) });
+    expect(unknown.services).toEqual([]);
+    expect(unknown.skipped[0]?.hint).toBe('set -advertise (agent) or -ip');
+  });
+
+  test('SERVICE_IP and SERVICE_<port>_IP win over -ip; an unspecified one is passed over', () => {
+    const publish = { '80': ['8080'], '81': ['8081'] };
+    const env = ['SERVICE_IP=9.9.9.9', 'SERVICE_81_IP=8.8.8.8'];
+    expect(places(map({ publish, env }, { ip: '1.2.3.4' }))).toEqual(['one-80 9.9.9.9:8080', 'one-81 8.8.8.8:8081']);
+    const bad = map({ publish: { '80': ['8080'] }, env: ['SERVICE_IP=0.0.0.0'] });
+    expect(places(bad)).toEqual([`one ${hostAddress}:8080`]);
+    expect(bad.notes.join()).toContain('env SERVICE_IP');
+  });
+
+  test('-useIpFromLabel: the label is the address, a mask is cut, the port stays; missing label: one note', () => {
+    const publish = { '80': ['8080'] };
+    const options = { useIpFromLabel: 'ip', ip: '1.2.3.4' };
+    expect(places(map({ publish, labels: { ip: '10.1.2.3/24' } }, options))).toEqual(['one 10.1.2.3:8080']);
+    const missing = map({ publish, env: ['ip=10.1.2.3'] }, options);
+    expect(places(missing)).toEqual(['one 1.2.3.4:8080']);
+    expect(missing.notes).toHaveLength(1);
+  });
+
+  test('SERVICE_NETWORK, then -network, then the only one, the mode, the lowest name', () => {
+    const networks = { b: '10.0.0.2', c: '10.0.0.3', a: '10.0.0.1' };
+    const at = (env: string[], given: Partial<RegistratorOptions> = {}): string | undefined =>
+      map({ expose: ['80'], mode: 'x', networks, env, runtime: { '80/tcp': null } }, { internal: true, ...given })
+        .services[0]?.definition.address;
+    expect(at(['SERVICE_NETWORK=c'], { networks: ['b'] })).toBe('10.0.0.3');
+    expect(at(['SERVICE_80_NETWORK=b'])).toBe('10.0.0.2');
+    expect(at([], { networks: ['missing', 'b'] })).toBe('10.0.0.2');
+    expect(at([])).toBe('10.0.0.1');
+    expect(at(['SERVICE_NETWORK=missing'])).toBe('10.0.0.1');
+  });
+
+  test('SERVICE_INTERNAL overrides the flag both ways', () => {
+    const publish = { '80': ['8080'] };
+    expect(places(map({ publish, env: ['SERVICE_INTERNAL=true'] }))).toEqual(['one 172.17.0.2:80']);
+    expect(places(map({ publish, env: ['SERVICE_INTERNAL=false'] }, { internal: true }))).toEqual([
+      `one ${hostAddress}:8080`,
+    ]);
+  });
+
+  test('waits for the owner of its network', () => {
+    const box: Box = { mode: 'container:abc', expose: ['80'] };
+    expect(map(box).skipped[0]?.reason).toContain('waits for the container abc');
+    expect(map(box, {}, { owner: { name: 'o', running: false } }).skipped[0]?.reason).toContain('is not running');
+  });
+
+  test('one publish of two families is one service, also with different random ports', () => {
+    const wild = (ip: string, port: string): { HostIp: string; HostPort: string } => ({ HostIp: ip, HostPort: port });
+    expect(pairBindings([wild('0.0.0.0', '1'), wild('::', '1')])).toHaveLength(1);
+    expect(pairBindings([wild('0.0.0.0', '49153'), wild('::', '49154')])).toHaveLength(1);
+    expect(pairBindings([wild('0.0.0.0', '1'), wild('::', '1'), wild('0.0.0.0', '2'), wild('::', '2')])).toHaveLength(
+      2,
+    );
+    expect(pairBindings([wild('10.0.0.1', '1'), wild('10.0.0.2', '1')])).toHaveLength(2);
+    expect(pairBindings([wild('', '1')])).toHaveLength(1);
+    expect(pairBindings([wild('0.0.0.0', '')])).toEqual([]);
+  });
+
+  test('both families known fill lan_ipv4 and lan_ipv6', () => {
+    const hostAddress = (): { ipv4: string; ipv6: string; source: string } => ({
+      ipv4: '1.1.1.1',
+      ipv6: '2001:db8::1',
+      source: 'x',
+    });
+    const { definition } = map({ publish: { '80': ['8080'] } }, { hostAddress }).services[0]!;
+    expect(definition.taggedAddresses).toEqual({
+      lan_ipv4: { Address: '1.1.1.1', Port: 8080 },
+      lan_ipv6: { Address: '2001:db8::1', Port: 8080 },
+    });
+  });
+
+  test('on Podman an unpublished port is absent from the runtime map and is no LAN address', () => {
+    const box: Box = { mode: 'n1', expose: ['80'], runtime: {} };
+    expect(map(box, {}, { podman: true }).services).toEqual([]);
+    const podmanWild: Box = { expose: ['80'], runtime: { '80/tcp': [{ HostIp: '', HostPort: '8080' }] } };
+    expect(places(map(podmanWild, {}, { podman: true }))).toEqual([`one ${hostAddress}:8080`]);
+  });
+
+  test('services without ports', () => {
+    expect(places(map({ env: ['SERVICE_REGISTER=true'] }))).toEqual([`one ${hostAddress}:0`]);
+    expect(places(map({ env: ['SERVICE_PORT=0'] }))).toEqual([`one ${hostAddress}:0`]);
+    expect(places(map({ env: ['SERVICE_PORT=9100', 'SERVICE_NAME=m'] }, { internal: true }))).toEqual([
+      'm 172.17.0.2:9100',
+    ]);
+    expect(map({ env: ['SERVICE_REGISTER=false'] }).services).toEqual([]);
+  });
+});
+
+describe('one port, however it is written', () => {
+  test.each([
+    ['5433', [5433]],
+    ['5433/tcp', [5433]],
+    ['7000-7002', [7000, 7001, 7002]],
+    ['7000-7002/tcp', [7000, 7001, 7002]],
+    ['0/tcp', []],
+    ['0', []],
+    ['70000', []],
+    ['7002-7000', []],
+    ['x', []],
+  ])('%s', (text, ports) => {
+    expect(parsePorts(text).map(({ port }) => port)).toEqual(ports);
+    expect(parsePorts(text).every(({ protocol }) => protocol === 'tcp')).toBe(true);
+  });
+
+  const compose = (expose: readonly string[], runtime: Box['runtime'], more: Partial<Box> = {}): Box => {
+    return { exposeAsWritten: expose, runtime: runtime ?? {}, env: ['SERVICE_NAME=only'], ...more };
+  };
+
+  test("compose's expose is one port, and the name has no suffix", () => {
+    const box = compose(['5433'], { '5433/tcp': null });
+    expect(places(map(box, { internal: true }))).toEqual(['only 172.17.0.2:5433']);
+    expect(map(box).skipped).toHaveLength(1);
+  });
+
+  test('expose and ports of the same port', () => {
+    const box = compose(['5432', '5432/tcp'], { '5432/tcp': [{ HostIp: '0.0.0.0', HostPort: '21200' }] });
+    expect(places(map(box))).toEqual([`only ${hostAddress}:21200`]);
+    expect(map(box).skipped).toEqual([]);
+    expect(places(map(box, { internal: true }))).toEqual(['only 172.17.0.2:5432']);
+  });
+
+  test('expose beside EXPOSE on the host network', () => {
+    expect(places(map(compose(['8080', '8080/tcp'], {}, { mode: 'host' })))).toEqual([`only ${hostAddress}:8080`]);
+  });
+
+  test('a range that the engine makes port 0 of', () => {
+    expect(places(map(compose(['7000-7002'], { '0/tcp': null }), { internal: true }))).toEqual([
+      'only-7000 172.17.0.2:7000',
+      'only-7001 172.17.0.2:7001',
+      'only-7002 172.17.0.2:7002',
+    ]);
+  });
+
+  test('ten thousand exposed ports are left out in one sentence', () => {
+    const box: Box = { exposeAsWritten: ['10000-19999/udp', '80/tcp'], runtime: { '0/udp': null } };
+    const { skipped } = map(box);
+    expect(skipped.map(({ port }) => port)).toEqual(['80/tcp', '10000-19999/udp']);
+    expect(skipped[1]?.set).toMatchObject([
+      { name: '10000-19999/udp', value: '10000-19999' },
+      { name: 'SERVICE_10000-19999_INTERNAL' },
+      { name: 'SERVICE_10000-19999_IGNORE' },
+    ]);
+    const env = [`${skipped[1]!.set[2]!.name}=yes`];
+    expect(map({ ...box, env }, { internal: true }).services).toHaveLength(1);
+  });
+
+  test('-p on the host network: only what it names is registered, under the name it had', () => {
+    const box: Box = { mode: 'host', expose: ['8080'], publish: { '21612': ['21612'] }, env: ['SERVICE_NAME=h'] };
+    const mapping = map(box);
+    expect(places(mapping)).toEqual([`h-21612 ${hostAddress}:21612`]);
+    expect(mapping.skipped).toMatchObject([{ port: '8080/tcp', meant: true }]);
+    expect(places(map(box, { naming: 'when-needed' }))).toEqual([`h ${hostAddress}:21612`]);
+  });
+});
+
+describe('SERVICE_PORT leads to the port that answers, or says why not', () => {
+  const owner: Box = { name: 'vpn', publish: { '9100': ['21606'], '9200': ['21607'] } };
+  const side: Box = { name: 'side', mode: 'container:vpn', env: ['SERVICE_PORT=9100'] };
+
+  test("a sidecar: the owner's published port", () => {
+    const mapping = map(side, {}, { owner });
+    expect(places(mapping)).toEqual([`one ${hostAddress}:21606`]);
+    expect(mapping.services[0]?.id).toBe('reghost:side:9100');
+    expect(places(map({ ...side, env: ['SERVICE_PORT=9100,9200/tcp'] }, {}, { owner }))).toEqual([
+      `one-9100 ${hostAddress}:21606`,
+      `one-9200 ${hostAddress}:21607`,
+    ]);
+    expect(places(map(side, { internal: true }, { owner }))).toEqual(['one 172.17.0.2:9100']);
+  });
+
+  test('a sidecar whose port its owner does not publish: what to do, in words the engine accepts', () => {
+    const { services, skipped } = map({ ...side, env: ['SERVICE_PORT=9300'] }, {}, { owner });
+    expect(services).toEqual([]);
+    expect(skipped).toMatchObject([
+      {
+        port: '9300/tcp',
+        reason: 'not published on the host by vpn, whose network it uses',
+        hint: 'publish it there: -p 9300:9300 for vpn; or set SERVICE_INTERNAL=true',
+      },
+    ]);
+    expect(skipped[0]?.set[0]).toMatchObject({ what: 'port', name: '9300/tcp', container: 'vpn' });
+  });
+
+  test('a sidecar without any port is told which ones its owner publishes', () => {
+    const [skipped] = map({ ...side, env: [] }, {}, { owner }).skipped;
+    expect(skipped?.hint).toContain('published by vpn, whose network it uses: 9100/tcp, 9200/tcp');
+    expect(skipped?.hint).not.toContain('-p');
+  });
+
+  test('not published: left out', () => {
+    const { services, skipped } = map({ env: ['SERVICE_PORT=9100', 'SERVICE_REGISTER=true'] });
+    expect(services).toEqual([]);
+    expect(skipped).toMatchObject([{ port: '9100/tcp', reason: 'not published on the host' }]);
+  });
+
+  test('not published, but with an address that somebody gives', () => {
+    const env = ['SERVICE_PORT=9100', 'SERVICE_IP=192.0.2.7'];
+    expect(places(map({ env }))).toEqual(['one 192.0.2.7:9100']);
+    expect(places(map({ env, expose: ['80'] }))).toEqual(['one 192.0.2.7:9100']);
+    expect(places(map({ env, mode: 'none' }))).toEqual(['one 192.0.2.7:9100']);
+  });
+
+  test('on the host network it wins over EXPOSE', () => {
+    const mapping = map({ mode: 'host', expose: ['8080'], env: ['SERVICE_PORT=21303'] });
+    expect(places(mapping)).toEqual([`one ${hostAddress}:21303`]);
+    expect(mapping.skipped).toMatchObject([
+      {
+        port: '8080/tcp',
+        reason: 'env SERVICE_PORT names another port',
+        hint: 'name both: SERVICE_PORT=21303,8080',
+      },
+    ]);
+    const named = { mode: 'host', expose: ['80', '443'], env: ['SERVICE_PORT=8080', 'SERVICE_443_NAME=tls'] };
+    expect(places(map(named))).toEqual([`tls ${hostAddress}:443`, `one-8080 ${hostAddress}:8080`]);
+  });
+
+  test('of several exposed ports a label picks one; a variable may be the program’s own', () => {
+    const box: Box = { mode: 'host', expose: ['80', '443'] };
+    expect(places(map({ ...box, labels: { SERVICE_PORT: '443' } }))).toEqual([`one-443 ${hostAddress}:443`]);
+    expect(places(map({ ...box, env: ['SERVICE_PORT=443'] }))).toHaveLength(2);
+  });
+
+  test('with container addresses and in the network of another, a label beats EXPOSE and a variable does not', () => {
+    const joined: Box = { mode: 'container:vpn', expose: ['9200'] };
+    for (const [box, options, at] of [
+      [{ expose: ['80'] }, { internal: true }, ['one 172.17.0.2:9100', 'one 172.17.0.2:80']],
+      [joined, {}, [`one ${hostAddress}:21606`, `one ${hostAddress}:21607`]],
+    ] as const) {
+      expect(places(map({ ...box, labels: { SERVICE_PORT: '9100' } }, options, { owner }))).toEqual([at[0]]);
+      const byVariable = map({ ...box, env: ['SERVICE_PORT=9100'] }, options, { owner });
+      expect(places(byVariable)).toEqual([at[1]]);
+      expect(byVariable.notes).toEqual([expect.stringContaining('9100/tcp needs a label SERVICE_PORT')]);
+    }
+  });
+
+  test('beside published ports it changes nothing, and is told when it names none of them', () => {
+    const publish = { '80': ['8080'] };
+    for (const port of ['80', '8080']) expect(map({ publish, env: [`SERVICE_PORT=${port}`] }).notes).toEqual([]);
+    const mapping = map({ publish, env: ['SERVICE_PORT=9100'] });
+    expect(places(mapping)).toEqual([`one ${hostAddress}:8080`]);
+    expect(mapping.notes).toEqual(['env SERVICE_PORT: 9100/tcp is not published; registered is what is (80/tcp)']);
+    expect(map({ publish, env: ['SERVICE_PORT=http'] }).notes[0]).toContain('"http" is no port');
+    expect(places(map({ publish, mode: 'host', env: ['SERVICE_PORT=9100'] }))).toEqual([`one ${hostAddress}:80`]);
+  });
+});
+
+describe('where nothing published answers, nothing is registered', () => {
+  const network = (kind: NetworkInspect): { networks: ReadonlyMap<string, NetworkInspect> } => ({
+    networks: new Map([['net', kind]]),
+  });
+  const box: Box = { mode: 'net', expose: ['5432'], runtime: {} };
+
+  test.each([{ Driver: 'bridge' }, { Driver: 'overlay' }])('an internal network: %j', ({ Driver }) => {
+    const internal = network({ Driver, Internal: true });
+    const mapping = map(box, {}, internal);
+    expect(mapping.services).toEqual([]);
+    expect(mapping.skipped).toMatchObject([
+      { reason: expect.stringContaining('its network is internal'), meant: true },
+    ]);
+    const asked = map({ ...box, publish: { '5432': ['5432'] } }, {}, internal);
+    expect(asked.skipped).toMatchObject([{ meant: false }]);
+    expect(places(map({ ...box, env: ['SERVICE_INTERNAL=1'] }, {}, internal))).toEqual(['one 172.18.0.2:5432']);
+  });
+
+  test.each(['macvlan', 'ipvlan', 'weave'])('%s gives the container an address on the LAN', (Driver) => {
+    expect(places(map(box, {}, network({ Driver })))).toEqual(['one 172.18.0.2:5432']);
+    expect(places(map(box, {}, { ...network({ Driver }), podman: true }))).toEqual(['one 172.18.0.2:5432']);
+    expect(places(map({ ...box, expose: [], env: ['SERVICE_PORT=53/udp'] }, {}, network({ Driver })))).toEqual([
+      'one 172.18.0.2:53',
+    ]);
+  });
+
+  test('of a LAN and an internal network, the one on the LAN', () => {
+    const networks = new Map([
+      ['net', { Driver: 'bridge', Internal: true }],
+      ['lan', { Driver: 'macvlan' }],
+    ]);
+    const both: Box = { ...box, networks: { net: '172.18.0.2', lan: '10.99.0.77' } };
+    expect(places(map(both, {}, { networks }))).toEqual(['one 10.99.0.77:5432']);
+  });
+
+  test('a host whose address is not known, with the reason and what to set', () => {
+    const missing = { reason: 'this agent is in a container, and nobody says where its host is', hint: 'set HOST_IP' };
+    const hostAddress = (): HostAddress => ({ source: 'none', missing });
+    for (const each of [{ publish: { '80': ['8080'] } }, { mode: 'host', expose: ['80'] }]) {
+      expect(map(each, { hostAddress }).services).toEqual([]);
+      expect(map(each, { hostAddress }).skipped).toMatchObject([missing]);
+      expect(places(map({ ...each, env: ['SERVICE_IP=192.0.2.9'] }, { hostAddress }))).toHaveLength(1);
+    }
+    expect(places(map({ publish: { '80': ['192.0.2.8:8080'] } }, { hostAddress }))).toEqual(['one 192.0.2.8:8080']);
+  });
+
+  test('a host that only its own containers reach says so', () => {
+    const hostAddress = (): HostAddress => ({
+      ipv4: '172.18.0.1',
+      source: 'gateway of network shop',
+      reach: 'this-host',
+    });
+    const [service] = map({ publish: { '80': ['8080'] } }, { hostAddress }).services;
+    expect(service?.decisions.find(({ what }) => what === 'address')?.because).toBe(
+      'address of this host for itself and its containers only (gateway of network shop)',
+    );
+  });
+
+  test('a port published for the other family than the host has an address of', () => {
+    const only = map({ publish: { '80': ['[::]:8088'] } });
+    expect(only.skipped).toMatchObject([
+      { reason: 'published for IPv6 only, and no IPv6 address of this host is known' },
+    ]);
+  });
+});
+
+describe('orchestrators', () => {
+  const service = { 'com.docker.swarm.service.id': 'abc' };
+  const task: Box = {
+    labels: service,
+    expose: ['80'],
+    networks: { ingress: '10.0.0.4' },
+    runtime: { '80/tcp': null },
+  };
+
+  test("swarm's mesh: the node's published port, also for a port that the image does not expose", () => {
+    const mesh = [{ ...containerPort(80), publishedPort: 8090 }];
+    expect(places(map(task, {}, { mesh }))).toEqual([`one ${hostAddress}:8090`]);
+    expect(places(map({ ...task, expose: [], runtime: {} }, {}, { mesh }))).toEqual([`one ${hostAddress}:8090`]);
+  });
+
+  test('swarm on a worker: what it can do', () => {
+    expect(map(task).skipped[0]?.hint).toBe('publish it with mode=host, or run the registrator on a manager');
+    expect(map(task, {}, { mesh: [] }).skipped[0]?.reason).toBe('not published on the host');
+  });
+
+  const ecs = (name: string): Readonly<Record<string, string>> => ({
+    'com.amazonaws.ecs.task-arn': 'arn:task',
+    'com.amazonaws.ecs.container-name': name,
+  });
+
+  test('ECS Service Connect: the ports that the pause container publishes for this very container', () => {
+    const pause: Box = {
+      name: 'pause',
+      image: 'amazon/amazon-ecs-pause:0.1.0',
+      labels: ecs('~internal~ecs~pause-web'),
+      publish: { '8080': ['32768'] },
+    };
+    const web: Box = { mode: 'container:pause', labels: ecs('web') };
+    expect(places(map(web, {}, { owner: pause }))).toEqual([`one ${hostAddress}:32768`]);
+    expect(places(map({ ...web, expose: ['80'] }, {}, { owner: pause }))).toEqual([`one ${hostAddress}:32768`]);
+    expect(map({ ...web, labels: ecs('other') }, {}, { owner: pause }).services).toEqual([]);
+    const connect: Box = { ...web, image: 'ecs-service-connect-agent:interface-v1' };
+    expect(map(connect, {}, { owner: pause }).skipped).toMatchObject([{ meant: true }]);
+  });
+
+  test('ECS awsvpc: the address of the task, or a reason in words of ECS', () => {
+    const pause: Box = { name: 'pause', mode: 'none', labels: ecs('~internal~ecs~pause') };
+    const web: Box = { mode: 'container:pause', labels: ecs('web'), expose: ['80'] };
+    expect(map(web, {}, { owner: pause }).skipped).toMatchObject([
+      { reason: expect.stringContaining('awsvpc'), hint: expect.stringContaining('task definition') },
+    ]);
+    expect(places(map({ ...web, env: ['SERVICE_IP=10.0.4.5'] }, {}, { owner: pause }))).toEqual(['one 10.0.4.5:80']);
+    const task = { ipv4: '10.0.4.6', ipv6: '2001:db8::6' };
+    const [service] = map(web, {}, { owner: pause, task }).services;
+    expect(service?.definition).toMatchObject({
+      address: '10.0.4.6',
+      port: 80,
+      taggedAddresses: { lan_ipv6: { Address: '2001:db8::6', Port: 80 } },
+    });
+  });
+
+  test('compose run: a one-off container is not an instance of its service, unless it is to be', () => {
+    const labels = { 'com.docker.compose.oneoff': 'True', SERVICE_NAME: 'api', SERVICE_INTERNAL: 'true' };
+    const { services, skipped } = map({ expose: ['80'], labels });
+    expect(services).toEqual([]);
+    expect(skipped).toMatchObject([{ reason: 'a one-off container of "docker compose run"', meant: true }]);
+    const asked = map({ expose: ['80'], labels, env: ['SERVICE_REGISTER=true'] });
+    expect(places(asked)).toEqual(['api 172.17.0.2:80']);
+    expect(map({ expose: ['80'], labels: { ...labels, 'com.docker.compose.oneoff': 'False' } }).services).toHaveLength(
+      1,
+    );
+  });
+
+  test('compose: networks by the names of the file, for SERVICE_NETWORK and -network', () => {
+    const box: Box = {
+      expose: ['80'],
+      mode: 'shop_back',
+      networks: { shop_back: '10.0.0.2', shop_web: '10.0.0.3' },
+      runtime: { '80/tcp': null },
+      labels: { 'com.docker.compose.project': 'shop' },
+    };
+    expect(places(map({ ...box, env: ['SERVICE_NETWORK=web'] }, { internal: true }))).toEqual(['one 10.0.0.3:80']);
+    expect(places(map(box, { internal: true, networks: ['web'] }))).toEqual(['one 10.0.0.3:80']);
+    expect(map({ ...box, env: ['SERVICE_NETWORK=web'] }, { internal: true }).notes).toEqual([]);
+  });
+});

@@ -1,0 +1,21 @@
+import { expect, test } from 'vitest';
+import { engineWords, Link } from '../../../../src/registrator/reconcile/connection-status.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
+import { recordingLogger, recordingMetrics } from '../../checks/support.ts';
+
+test('an engine that was never there is not lost; each change has a line, and no more', () => {
+  const { logger, lines } = recordingLogger();
+  const { metrics } = recordingMetrics();
+  const link = new Link('unix:///x', engineWords, { clock: new VirtualClock(), logger, metrics }, () => undefined);
+  const gone = new Error('no such socket');
+  link.down(gone);
+  link.down(gone);
+  link.up();
+  link.up();
+  link.down(gone);
+  expect(lines.map(({ level, message }) => `${level} ${message.split(',', 1)[0]}`)).toEqual([
+    'warn no engine yet',
+    'info watching the engine',
+    'warn lost the engine',
+  ]);
+});

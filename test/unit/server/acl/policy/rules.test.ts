@@ -1,0 +1,110 @@
+import { describe, expect, test } from 'vitest';
+import { aclSyntax } from '../../../../../src/model/index.ts';
+import {
+  parseRules,
+  parseStoredRules,
+  rulesBytesMax,
+  translateRules,
+} from '../../../../../src/server/acl/policy/rules.ts';
+
+describe('the policy language', () => {
+  test('reads exact names, prefixes and single resources from HCL', () => {
+    const text = `
+      acl = "read"
+      operator = "write"
+      key_prefix "a/" { policy = "list" }
+      key "a/b" { policy = "DENY" }
+      service "web" { policy = "write" intentions = "deny" }`;
+    expect(parseRules(text)).toEqual({
+      names: [
+        { resource: 'key', match: 'exact', name: 'a/b', access: 'deny' },
+        { resource: 'key', match: 'prefix', name: 'a/', access: 'list' },
+        { resource: 'service', match: 'exact', name: 'web', access: 'write', intentions: 'deny' },
+      ],
+      singles: { acl: 'read', operator: 'write' },
+    });
+  });
+
+  test.each([
+    ['blocks', '{"node_prefix":{"":{"policy":"read"}},"keyring":"read"}'],
+    ['lists of blocks', '{"node_prefix":[{"":[{"policy":"read"}]}],"keyring":"read"}'],
+  ])('reads JSON with %s', (_, text) => {
+    expect(parseRules(text)).toEqual({
+      names: [{ resource: 'node', match: 'prefix', name: '', access: 'read' }],
+      singles: { keyring: 'read' },
+    });
+  });
+
+  test('a block that is written twice counts twice, in JSON too', () => {
+    const json = '{"key_prefix": {"": {"policy": "write"}}, "key_prefix": {"secret/": {"policy": "deny"}}}';
+    const hcl = 'key_prefix "" { policy = "write" } key_prefix "secret/" { policy = "deny" }';
+    expect(parseRules(json)).toEqual(parseRules(hcl));
+    expect(parseRules(json).names.map(({ name, access }) => [name, access])).toEqual([
+      ['', 'write'],
+      ['secret/', 'deny'],
+    ]);
+  });
+
+  test('JSON may have a comma behind the last element', () => {
+    expect(parseRules('{"operator": "read", "key": {"a": {"policy": "read",},},}').names).toHaveLength(1);
+  });
+
+  test('words of the language are taken in any letter case, names are not', () => {
+    const text = 'Key "A" { Policy = "deny" } key "b" { policy = "read" } OPERATOR = "read"';
+    expect(parseRules(text)).toEqual({
+      names: [
+        { resource: 'key', match: 'exact', name: 'A', access: 'deny' },
+        { resource: 'key', match: 'exact', name: 'b', access: 'read' },
+      ],
+      singles: { operator: 'read' },
+    });
+  });
+
+  test('what follows JSON is refused, but passed over in a text that is stored already', () => {
+    const text = '{"operator": "read"}, "key": {"a": {"policy": "deny"}}}';
+    expect(() => parseRules(text)).toThrow(/after top-level value \(line 1, column 21\)$/);
+    expect(parseStoredRules(text, aclSyntax.current)).toEqual({ names: [], singles: { operator: 'read' } });
+  });
+
+  test('a byte-order mark is not stored, since the peers refuse it', () => {
+    expect(() => parseRules('\ufeffoperator = "read"')).toThrow(/byte-order mark/);
+  });
+
+  test('names of keys are bytes', () => {
+    expect(parseRules('key "ü" { policy = "read" }').names[0]?.name).toBe('\u00c3\u00bc');
+  });
+
+  test('in the old syntax every name is a prefix, and prefix blocks mean nothing', () => {
+    const text = 'key "a" { policy = "read" } key_prefix "b" { policy = "write" }';
+    expect(parseRules(text, aclSyntax.legacy).names).toEqual([
+      { resource: 'key', match: 'prefix', name: 'a', access: 'read' },
+    ]);
+  });
+
+  test.each([
+    ['nonsense {', /^Failed to parse ACL rules: /],
+    ['{"key":', /^Failed to parse ACL rules: /],
+    ['key { policy = "read" }', /^Failed to parse ACL rules: key must be written as/],
+    ['key "a" { policy = "maybe" }', /^Invalid key policy: "maybe" for "a"$/],
+    ['key "a" { }', /^Invalid key policy: "" for "a"$/],
+    ['service_prefix "" { policy = "list" }', /^Invalid service_prefix policy: /],
+    ['service "a" { policy = "read" intentions = "x" }', /^Invalid service intentions policy: /],
+    ['acl = "list"', /^Invalid acl policy: /],
+    ['operator = 3', /^Invalid operator policy: 3$/],
+    [`# ${'x'.repeat(rulesBytesMax)}`, /bytes, \d+ are allowed$/],
+  ])('refuses %.40s', (text, expected) => {
+    expect(() => parseRules(text)).toThrow(expected);
+  });
+
+  test('translates the old syntax', () => {
+    const text = 'key "a" { policy = "read" }\nservice "" { policy = "write" }\noperator = "read"';
+    expect(translateRules(text)).toBe(
+      'key_prefix "a" {\n  policy = "read"\n}\n\nservice_prefix "" {\n  policy = "write"\n}\n\noperator = "read"',
+    );
+  });
+
+  test('does not translate what is no rule text', () => {
+    expect(() => translateRules('key {')).toThrow(/^Failed to parse ACL rules: /);
+    expect(() => translateRules('key "a" { policy = "x" }')).toThrow(/^Invalid key policy/);
+  });
+});

@@ -1,0 +1,164 @@
+import { generateKeyPairSync } from 'node:crypto';
+import { beforeEach, describe, expect, test } from 'vitest';
+import { makeCertificateRequest } from '../../../../src/codec/index.ts';
+import type { IssuedCert } from '../../../../src/model/index.ts';
+import { MemoryLog } from '../../../../src/server/index.ts';
+import { StateStore } from '../../../../src/state/index.ts';
+import { certificatesIn, isTrusted } from '../../../helpers/trust.ts';
+import { waitUntil } from '../../../helpers/wait.ts';
+import { type Datacenter, Datacenters } from '../datacenters.ts';
+
+const hourMs = 3_600_000;
+const dayMs = 24 * hourMs;
+/** A secondary asks for news as often. */
+const lookMs = 330_000;
+const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+const newKey = () =>
+  generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ type: 'sec1', format: 'pem' }).toString();
+
+let all: Datacenters;
+let primary: Datacenter;
+let branch: Datacenter;
+beforeEach(async () => {
+  all = new Datacenters();
+  primary = all.add('main', { connectEnabled: true });
+  await primary.server.start();
+  branch = all.add('branch', { connectEnabled: true, primaryDatacenter: 'main' });
+});
+
+const rootsOf = async (datacenter: Datacenter) => await datacenter.call('ConnectCA.Roots', {});
+const follows = async (datacenter = branch): Promise<void> => {
+  const { ActiveRootID } = await rootsOf(primary);
+  await waitUntil('the root of the primary', async () => {
+    // Rounds that fail, or come too soon after the last, wait on this clock.
+    await all.clock.advance(1_000);
+    return (await rootsOf(datacenter)).ActiveRootID === ActiveRootID;
+  });
+};
+const leafOf = async (datacenter: Datacenter): Promise<IssuedCert> => {
+  const { TrustDomain } = await rootsOf(datacenter);
+  const dc = datacenter === primary ? 'main' : 'branch';
+  const CSR = await makeCertificateRequest(privateKey, 'web', {
+    uri: `spiffe://${TrustDomain}/ns/default/dc/${dc}/svc/web`,
+  });
+  return await datacenter.call('ConnectCA.Sign', { CSR });
+};
+/** Whether services of a datacenter believe the certificate at this time. */
+const believes = async (datacenter: Datacenter, { CertPEM }: IssuedCert): Promise<boolean> =>
+  isTrusted(
+    CertPEM,
+    (await rootsOf(datacenter)).Roots.map(({ RootCert }) => RootCert),
+    all.clock.wallMs(),
+  );
+const configure = (datacenter: Datacenter, Config: Readonly<Record<string, unknown>>) =>
+  datacenter.call('ConnectCA.ConfigurationSet', {
+    Config: { Provider: 'consul', Config, State: null, ForceWithoutCrossSigning: false },
+  });
+
+test('the root of the primary signs the authority of a secondary, and all believe the leaves of all', async () => {
+  await branch.server.start();
+  await follows();
+  const [theirs, ours] = [await rootsOf(primary), await rootsOf(branch)];
+  expect(ours).toMatchObject({ ActiveRootID: theirs.ActiveRootID, TrustDomain: theirs.TrustDomain });
+  expect(ours.Roots).toHaveLength(1);
+  expect(ours.Roots[0]!.RootCert).toBe(theirs.Roots[0]!.RootCert);
+  expect(ours.Roots[0]!.SigningKeyID).not.toBe(theirs.Roots[0]!.SigningKeyID);
+  const leaves = [await leafOf(primary), await leafOf(branch)];
+  expect(leaves.map(({ CertPEM }) => certificatesIn(CertPEM).length)).toEqual([1, 2]);
+  expect(certificatesIn(leaves[1]!.CertPEM)[1]!.toString().trim()).toBe(ours.Roots[0]!.IntermediateCerts![0]!.trim());
+  for (const leaf of leaves) {
+    for (const datacenter of [primary, branch]) expect(await believes(datacenter, leaf)).toBe(true);
+  }
+});
+
+test('without the primary there is no root yet, and the refusal says whom it waits for', async () => {
+  all.away.add('main');
+  await branch.server.start();
+  expect(await rootsOf(branch)).toMatchObject({ ActiveRootID: '', Roots: [] });
+  await expect(leafOf(branch)).rejects.toThrow('the primary datacenter main has not signed the authority of branch');
+  all.away.clear();
+  await follows();
+  expect(await believes(primary, await leafOf(branch))).toBe(true);
+});
+
+test('another root of the primary breaks no certificate', async () => {
+  await branch.server.start();
+  await follows();
+  const before = [await leafOf(primary), await leafOf(branch)];
+  const oldRoots = (await rootsOf(primary)).Roots.map(({ RootCert }) => RootCert);
+  await configure(primary, { LeafCertTTL: '72h', PrivateKey: newKey() });
+  await follows();
+  const after = [await leafOf(primary), await leafOf(branch)];
+  for (const leaf of [...before, ...after]) {
+    for (const datacenter of [primary, branch]) expect(await believes(datacenter, leaf)).toBe(true);
+  }
+  // Who has not heard of it yet believes them too.
+  for (const { CertPEM } of after) expect(isTrusted(CertPEM, oldRoots, all.clock.wallMs())).toBe(true);
+  // A datacenter that joins after it must know the root of before, too.
+  const late = all.add('late', { connectEnabled: true, primaryDatacenter: 'main' });
+  await late.server.start();
+  await follows(late);
+  for (const leaf of before) expect(await believes(late, leaf)).toBe(true);
+  // When no certificate of the old root is left, all forget it.
+  all.clock.jumpWall(7 * dayMs);
+  await waitUntil('one root', async () => {
+    await all.clock.advance(hourMs);
+    return (await rootsOf(branch)).Roots.length === 1 && (await rootsOf(primary)).Roots.length === 1;
+  });
+});
+
+test('is signed anew when half of its life is over, and a leaf never outlives it', async () => {
+  await configure(primary, { IntermediateCertTTL: '100h' });
+  await branch.server.start();
+  await follows();
+  const first = (await rootsOf(branch)).Roots[0]!.IntermediateCerts;
+  all.clock.jumpWall(40 * hourMs);
+  await all.clock.advance(lookMs);
+  const leaf = await leafOf(branch);
+  expect((await rootsOf(branch)).Roots[0]!.IntermediateCerts).toEqual(first);
+  expect(Date.parse(leaf.ValidBefore) - all.clock.wallMs()).toBeLessThanOrEqual(60 * hourMs);
+  all.clock.jumpWall(20 * hourMs);
+  await waitUntil('another signature', async () => {
+    await all.clock.advance(lookMs);
+    return (await rootsOf(branch)).Roots[0]!.IntermediateCerts?.[0] !== first?.[0];
+  });
+  expect(branch.store.connectCa.snapshot().providers).toHaveLength(1);
+  expect(await believes(primary, await leafOf(branch))).toBe(true);
+});
+
+describe('the root is that of the primary alone', () => {
+  test('a secondary takes none and signs no authority', async () => {
+    await branch.server.start();
+    await follows();
+    await configure(branch, { LeafCertTTL: '24h' });
+    expect(Date.parse((await leafOf(branch)).ValidBefore) - all.clock.wallMs()).toBe(dayMs);
+    await expect(configure(branch, { PrivateKey: newKey() })).rejects.toThrow('give PrivateKey and RootCert there');
+    const answer = branch.server.rpc.handler('ConnectCA.SignIntermediate', { Datacenter: 'branch', CSR: '' }, {
+      signal: new AbortController().signal,
+    } as never);
+    await expect(answer).rejects.toThrow('not the primary datacenter');
+  });
+
+  test('who is made a secondary, or the primary again, goes on believing the certificates of before', async () => {
+    const store = new StateStore();
+    const metrics = { count() {}, gauge() {}, sample() {} };
+    const log = new MemoryLog({ store, address: '192.0.2.9:8300', clock: all.clock, metrics });
+    const settings = { store, log, connectEnabled: true };
+    const begin = async (primaryDatacenter: string): Promise<Datacenter> => {
+      branch = all.add('branch', { ...settings, primaryDatacenter });
+      await branch.server.start();
+      return branch;
+    };
+    const own = await leafOf(await begin('branch'));
+    const { ActiveRootID } = await rootsOf(branch);
+    branch.server.stop();
+    await begin('main');
+    await follows();
+    const signed = await leafOf(branch);
+    expect(await believes(branch, own)).toBe(true);
+    branch.server.stop();
+    await begin('branch');
+    expect((await rootsOf(branch)).ActiveRootID).not.toBe(ActiveRootID);
+    for (const leaf of [own, signed, await leafOf(branch)]) expect(await believes(branch, leaf)).toBe(true);
+  });
+});

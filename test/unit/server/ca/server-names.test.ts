@@ -1,0 +1,46 @@
+import { expect, test } from 'vitest';
+import { refuseServerNames } from '../../../../src/server/ca/server-names.ts';
+
+const scope = { domain: 'consul.', datacenters: ['dc1'] };
+
+test.each([
+  'server.dc1.consul',
+  'Server.DC1.Consul',
+  'server.dc1.consul.',
+  'server.not-joined-yet.consul',
+  '*.dc1.consul',
+  's*r.dc1.consul',
+  'server.*.consul',
+  '*.*.*',
+  'node-1.server.dc1.consul',
+  '*.server.dc1.consul',
+])('refuses %s', (name) => {
+  expect(() => refuseServerNames(['localhost', name], scope)).toThrow('reserved for servers');
+});
+
+test.each(['server.dc1.consul\0.example.com', 'a, DNS:server.dc1.consul', 'server.dc1.consul\n', ''])(
+  'refuses the malformed name %j',
+  (name) => {
+    expect(() => refuseServerNames([name], scope)).toThrow('invalid DNS name');
+  },
+);
+
+test.each([
+  'localhost',
+  'client.dc1.consul',
+  'server.service.consul',
+  'server.node.dc1.consul',
+  '*.ingress.consul',
+  '*.ingress.dc1.consul',
+  'server.example.com',
+  '*.example.com',
+])('allows %s', (name) => {
+  expect(() => refuseServerNames([name], scope)).not.toThrow();
+});
+
+test('uses the configured domain, and protects a datacenter that is named like a lookup', () => {
+  const other = { domain: 'sd.Example.com', datacenters: ['service'] };
+  expect(() => refuseServerNames(['server.dc1.sd.example.com'], other)).toThrow('reserved for servers');
+  expect(() => refuseServerNames(['*.service.sd.example.com'], other)).toThrow('reserved for servers');
+  expect(() => refuseServerNames(['*.sd.example.com'], other)).not.toThrow();
+});

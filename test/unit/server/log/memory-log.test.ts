@@ -1,0 +1,18 @@
+import { expect, test } from 'vitest';
+import { MemoryLog } from '../../../../src/server/index.ts';
+import { StateStore } from '../../../../src/state/index.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
+
+test('a log in memory tells once, with the first thing that people expect to find again', async () => {
+  const metrics = { count() {}, gauge() {}, sample() {} };
+  const log = new MemoryLog({ store: new StateStore(), address: '127.0.0.1:8300', clock: new VirtualClock(), metrics });
+  let told = 0;
+  log.onKeepsake(() => told++);
+  const node = { Datacenter: 'dc1', Node: 'n1', Address: '10.0.0.1' };
+  await log.propose({ type: 'Register', request: node });
+  expect(told).toBe(0);
+  const policies = { type: 'ACLPolicySet', request: { Policies: [] } } as const;
+  await log.propose(policies);
+  await log.propose(policies);
+  expect(told).toBe(1);
+});

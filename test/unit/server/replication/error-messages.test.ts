@@ -1,0 +1,30 @@
+import { expect, test } from 'vitest';
+import { CallError } from '../../../../src/model/index.ts';
+import { reasonOf } from '../../../../src/server/replication/error-messages.ts';
+
+test.each([
+  [
+    'rpc error making call: rpc error making call: ACL not found',
+    'main does not know the token in acl.tokens.replication',
+  ],
+  [
+    'rpc error making call: Permission denied',
+    'the token acl.tokens.replication lacks rights in main: acl = "write", operator = "write"',
+  ],
+  [
+    'No path to datacenter',
+    'No path to datacenter: gossip knows no live server of main; see primary_datacenter, retry_join_wan and port 8302',
+  ],
+  [
+    'rpc error getting client: failed to get conn: dial tcp 10.0.0.12:8300: i/o timeout',
+    'port 8300 of the servers of main cannot be reached: i/o timeout',
+  ],
+  ['rpc error making call: something else', 'something else'],
+])('%s', (message, reason) => {
+  expect(reasonOf(new CallError(message), { datacenter: 'main', replicationToken: 'a' })).toBe(reason);
+});
+
+test('a token that is not set is named, not its rights', () => {
+  const reason = reasonOf(new CallError('Permission denied'), { datacenter: 'main', replicationToken: '' });
+  expect(reason).toBe('main asks for a token: set acl.tokens.replication');
+});

@@ -1,0 +1,197 @@
+import { beforeEach, expect, test } from 'vitest';
+import { sleep } from '../../../../src/interfaces/index.ts';
+import { CallError } from '../../../../src/model/index.ts';
+import { type Followed, Followers } from '../../../../src/server/replication/index.ts';
+import { Contact } from '../../../../src/server/replication/primary-health.ts';
+import { recordingLogger } from '../../../helpers/logger.ts';
+import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
+
+const second = 1000;
+
+let clock: VirtualClock;
+let lines: string[];
+let follow: Followed['follow'];
+let contact: (signal: AbortSignal) => Promise<void>;
+let followers: Followers;
+let token: string;
+/** When a round began, s, and after which index. */
+let rounds: (readonly [number, number])[];
+beforeEach(() => {
+  clock = new VirtualClock();
+  rounds = [];
+  token = 'wrong';
+  contact = () => Promise.resolve();
+  const recording = recordingLogger();
+  lines = recording.lines;
+  followers = new Followers({
+    from: 'main',
+    token: () => token,
+    reasonOf: (error) => (error as Error).message,
+    followed: [
+      {
+        what: 'policies',
+        follow: (after, signal) => {
+          rounds.push([Math.floor(clock.monotonicMs() / second), after]);
+          return follow(after, signal);
+        },
+      },
+    ],
+    contact: new Contact(clock, (signal) => contact(signal)),
+    clock,
+    random: new SeededRandom(1),
+    logger: recording.logger,
+  });
+});
+
+test('each round begins where the last one ended, and a busy primary is asked once a second', async () => {
+  follow = (after) => Promise.resolve(after + 1);
+  followers.start();
+  await clock.advance(10 * second);
+  expect(rounds.map(([, after]) => after)).toEqual(rounds.map((_, at) => at));
+  expect(rounds.length).toBeGreaterThan(10);
+  expect(rounds.length).toBeLessThan(17);
+  expect(lines).toEqual(['INFO replicating from the primary datacenter datacenter=main what=policies']);
+});
+
+test('a primary that is away is asked less and less often, from the start, and it is told twice', async () => {
+  let isAway = true;
+  follow = (after, signal) =>
+    isAway ? Promise.reject(new Error('no route')) : sleep(clock, 100 * second, signal).then(() => after + 1);
+  followers.start();
+  await clock.advance(3600 * second);
+  expect(rounds.length).toBeLessThan(70);
+  expect(rounds.every(([, after]) => after === 0)).toBe(true);
+  expect(rounds.slice(0, 4).map(([at]) => at)).toEqual([0, 1, 3, 7]);
+  isAway = false;
+  await clock.advance(300 * second);
+  expect(lines.slice(1)).toEqual([
+    'WARN cannot replicate policies; trying again until it works datacenter=main error=no route',
+    'INFO replicating policies again datacenter=main',
+  ]);
+});
+
+test('what waits for news is up to date for as long as the primary answers other questions', async () => {
+  const told = () =>
+    followers.states.map(({ LastSuccess, Error }) => [(clock.wallMs() - Date.parse(LastSuccess)) / second, Error]);
+  follow = (after, signal) => (after === 0 ? Promise.resolve(1) : sleep(clock, 300 * second, signal).then(() => 1));
+  followers.start();
+  await clock.advance(61 * second);
+  expect(told()).toEqual([[1, '']]);
+  contact = (signal) => sleep(clock, 3600 * second, signal);
+  await clock.advance(4 * second);
+  expect(told()).toEqual([[5, 'main does not answer']]);
+  await clock.advance(8 * second);
+  expect(told()).toEqual([[13, 'main does not answer']]);
+  contact = () => Promise.resolve();
+  await clock.advance(4 * second);
+  expect(told()[0]![1]).toBe('');
+  // What is known to fail needs no more questions.
+  let asked = 0;
+  contact = () => Promise.resolve(void asked++);
+  follow = () => Promise.reject(new Error('no route'));
+  await clock.advance(300 * second);
+  asked = 0;
+  await clock.advance(3600 * second);
+  expect(asked).toBe(0);
+  expect(told()[0]![0]).toBeGreaterThan(3600);
+});
+
+test('another token is tried at once', async () => {
+  follow = (after, signal) =>
+    token === 'right' ? sleep(clock, 300 * second, signal).then(() => after + 1) : Promise.reject(new Error('refused'));
+  followers.start();
+  await clock.advance(3600 * second);
+  const before = rounds.length;
+  token = 'right';
+  await clock.advance(2 * second);
+  expect(rounds.length).toBe(before + 1);
+});
+
+test('what fails for one reason is one line, and one when it works again', async () => {
+  let isAway = true;
+  const failsLike = (what: string, reason: string): Followed => ({
+    what,
+    follow: (after, signal) =>
+      isAway ? Promise.reject(new Error(reason)) : sleep(clock, 100 * second, signal).then(() => after + 1),
+  });
+  const recording = recordingLogger();
+  const several = new Followers({
+    from: 'main',
+    token: () => token,
+    reasonOf: (error) => (error as Error).message,
+    followed: [failsLike('policies', 'no rights'), failsLike('roots', 'no root'), failsLike('roles', 'no rights')],
+    contact: new Contact(clock, contact),
+    clock,
+    random: new SeededRandom(1),
+    logger: recording.logger,
+  });
+  several.start();
+  await clock.advance(3600 * second);
+  isAway = false;
+  await clock.advance(300 * second);
+  several.stop();
+  expect(recording.lines.slice(1, 3)).toEqual([
+    'WARN cannot replicate policies, roles; trying again until it works datacenter=main error=no rights',
+    'WARN cannot replicate roots; trying again until it works datacenter=main error=no root',
+  ]);
+  expect(recording.lines.slice(3).join()).toMatch(/^INFO replicating [a-z, ]+ again datacenter=main/);
+});
+
+test('a primary that gossip finds again is asked soon, however long it was away', async () => {
+  let isKnown = false;
+  follow = (_, signal) =>
+    isKnown
+      ? sleep(clock, 300 * second, signal).then(() => 1)
+      : Promise.reject(new CallError('Remote DC has no server currently reachable'));
+  followers.start();
+  await clock.advance(3600 * second);
+  isKnown = true;
+  const before = rounds.length;
+  await clock.advance(2 * second);
+  expect(rounds.length).toBe(before + 1);
+});
+
+test('ends at once with the leadership, and begins anew with the next one', async () => {
+  let ended = false;
+  follow = (after, signal) =>
+    sleep(clock, 300 * second, signal).then(
+      () => after + 5,
+      (error: unknown) => {
+        ended = true;
+        throw error;
+      },
+    );
+  followers.start();
+  await clock.advance(400 * second);
+  followers.stop();
+  await clock.advance(0);
+  expect(ended).toBe(true);
+  await clock.advance(3600 * second);
+  expect(rounds.map(([, after]) => after)).toEqual([0, 5]);
+  followers.start();
+  await clock.advance(0);
+  expect(rounds.at(-1)?.[1]).toBe(0);
+});
+
+test('tells how old what it keeps is, while it leads', async () => {
+  expect(followers.states).toEqual([]);
+  let isAway = false;
+  follow = (after, signal) => {
+    if (isAway) return Promise.reject(new Error('no route'));
+    return after === 0
+      ? Promise.resolve(7)
+      : sleep(clock, 300 * second, signal).then(() => Promise.reject(new Error('EOF')));
+  };
+  followers.start();
+  expect(followers.states).toEqual([{ What: 'policies', LastSuccess: '', Error: 'not asked yet' }]);
+  await clock.advance(second);
+  const LastSuccess = new Date(clock.wallMs() - second).toISOString();
+  expect(followers.states).toEqual([{ What: 'policies', LastSuccess, Error: '' }]);
+  isAway = true;
+  contact = () => Promise.reject(new Error('no route'));
+  await clock.advance(310 * second);
+  expect(followers.states).toEqual([{ What: 'policies', LastSuccess, Error: 'no route' }]);
+  followers.stop();
+  expect(followers.states).toEqual([]);
+});

@@ -1,0 +1,141 @@
+/** A list is what its map holds, however it was made; the same object until something changes. */
+import * as fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import { Listing, longMin } from '../../../../src/state/storage/list-cache.ts';
+import { OrderedMap } from '../../../../src/state/storage/ordered-map.ts';
+
+interface Row {
+  readonly key: string;
+  readonly value: number;
+}
+const keyOf = ({ key }: Row): string => key;
+const keyAt = (at: number): string => `k${String(at).padStart(6, '0')}`;
+
+function listed(count: number) {
+  const map = new OrderedMap<Row>();
+  let made = 0;
+  const listing = new Listing<Row, Row>(map, {
+    rowOf: (row) => {
+      made++;
+      return row;
+    },
+    keyOf,
+  });
+  const put = (at: number, value: number | null): void => {
+    const key = keyAt(at);
+    if (value === null) map.delete(key);
+    else map.set(key, { key, value });
+    listing.touch(key);
+  };
+  for (let at = 0; at < count; at++) put(2 * at, 0);
+  return { map, listing, put, made: () => made };
+}
+
+const changes = fc.array(fc.tuple(fc.nat(3 * longMin), fc.option(fc.nat(9))), { maxLength: 20 });
+
+describe.each([10, longMin, 2 * longMin])('of %i', (count) => {
+  test('it follows its map', () => {
+    fc.assert(
+      fc.property(fc.array(changes, { maxLength: 5 }), (rounds) => {
+        const { map, listing, put } = listed(count);
+        for (const round of rounds) {
+          expect(listing.rows).toEqual(map.values());
+          expect(listing.rows).toBe(listing.rows);
+          for (const [at, value] of round) put(at, value);
+        }
+        expect(listing.rows).toEqual(map.values());
+      }),
+      { numRuns: 30 },
+    );
+  });
+});
+
+test('of a long list a change costs the row it is about', () => {
+  const { listing, put, made } = listed(2 * longMin);
+  const { rows } = listing;
+  const before = made();
+  put(7, 1);
+  expect(listing.rows).toHaveLength(rows.length + 1);
+  expect(made()).toBe(before + 1);
+});
+
+test('few changes of a long list are made before it is read, in a step of their own', () => {
+  const { map, listing, put, made } = listed(longMin);
+  expect(listing.rows).toHaveLength(longMin);
+  put(7, 1);
+  const steps = [...listing.making()!];
+  const before = made();
+  expect(listing.rows).toEqual(map.values());
+  expect(made()).toBe(before);
+  expect(steps.length).toBeGreaterThan(1);
+});
+
+test('many changes of a long list are made in steps, too, for all who wait for it together', () => {
+  const { map, listing, put, made } = listed(4 * longMin);
+  const { rows } = listing;
+  for (let at = 0; at < longMin / 2; at++) put(3 * at, 1);
+  const before = made();
+  const [first, second] = [listing.making()!, listing.making()!];
+  for (let step = 0; first.next().done !== true; step++) {
+    if (step % 7 === 0) put(step, null);
+    const beforeStep = made();
+    second.next();
+    expect(made() - beforeStep).toBeLessThanOrEqual(1);
+  }
+  expect(made() - before).toBeLessThanOrEqual(longMin / 2);
+  expect(listing.rows).toEqual(map.values());
+  expect(listing.rows).not.toBe(rows);
+});
+
+test('what long rows consist of is made before them', () => {
+  const parts = new OrderedMap<readonly Row[]>();
+  let made = 0;
+  const listing = new Listing<readonly Row[], { readonly key: string }>(parts, {
+    rowOf: ([first]) => first!,
+    keyOf: ({ key }) => key,
+    *making(rows) {
+      for (const _ of rows) {
+        made++;
+        yield;
+      }
+    },
+  });
+  const put = (at: number): void => {
+    parts.set(
+      keyAt(at),
+      Array.from({ length: longMin }, () => ({ key: keyAt(at), value: 0 })),
+    );
+    listing.touch(keyAt(at));
+  };
+  for (const many of [2, longMin]) {
+    for (let at = 0; at < many; at++) put(at);
+    for (const _ of listing.making()!);
+    expect(listing.rows).toHaveLength(many);
+    expect(made).toBe(many * longMin);
+    // Of a short list all is looked at again, of a long one what has changed.
+    made = 0;
+    put(1);
+    for (const _ of listing.making()!);
+    expect(made).toBe(many < longMin ? many * longMin : longMin);
+    made = 0;
+  }
+});
+
+test('one that is made in steps has what changed between them', () => {
+  fc.assert(
+    fc.property(fc.array(fc.tuple(fc.nat(2 * longMin), changes), { maxLength: 5 }), fc.boolean(), (rounds, isRead) => {
+      const { map, listing, put } = listed(2 * longMin);
+      const at = new Map(rounds);
+      let step = 0;
+      for (const _ of listing.making()!) {
+        for (const [key, value] of at.get(step) ?? []) put(key, value);
+        // Others need not wait.
+        if (isRead && step === longMin) expect(listing.rows).toEqual(map.values());
+        step++;
+      }
+      expect(listing.rows).toEqual(map.values());
+      expect(listing.making()).toBeUndefined();
+    }),
+    { numRuns: 30 },
+  );
+});

@@ -1,0 +1,62 @@
+// What is stored of a token is what was given, in few objects.
+import { expect, test } from 'vitest';
+import { decodeShape, encodeShape } from '../../../../src/codec/index.ts';
+import { type ACLLink, type ACLToken, emptyToken } from '../../../../src/model/index.ts';
+import { aclToken } from '../../../../src/model/wire/index.ts';
+import { StateStore } from '../../../../src/state/index.ts';
+import { CompactTokens } from '../../../../src/state/tables/compact-tokens.ts';
+import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
+
+const links = (...ids: readonly string[]): readonly ACLLink[] => ids.map((ID) => ({ ID, Name: '' }));
+
+test('every field is kept', () => {
+  const full: Required<ACLToken> = {
+    AccessorID: 'accessor',
+    SecretID: 'secret',
+    Description: 'description',
+    Policies: links('policy'),
+    Roles: links('role'),
+    ServiceIdentities: [{ ServiceName: 'web', Datacenters: null }],
+    NodeIdentities: [{ NodeName: 'host', Datacenter: 'dc1' }],
+    TemplatedPolicies: [{ TemplateID: 'id', TemplateName: 'builtin/dns', TemplateVariables: null, Datacenters: null }],
+    Type: 'client',
+    Rules: 'rules',
+    Local: true,
+    AuthMethod: 'method',
+    ExpirationTime: '2030-01-01T00:00:00Z',
+    ExpirationTTL: 1,
+    CreateTime: '2020-01-01T00:00:00Z',
+    Hash: '\0\u007f\u0080\u00ff',
+    CreateIndex: 2,
+    ModifyIndex: 3,
+  };
+  // Read back, it has every field that the wire knows.
+  for (const token of [full, emptyToken]) {
+    const read = decodeShape(aclToken, encodeShape(aclToken, token));
+    expect(read).toStrictEqual(token);
+    expect(new CompactTokens().of(read)).toStrictEqual(token);
+  }
+});
+
+test('only equal links are shared', () => {
+  const compact = new CompactTokens();
+  const all = [links('a'), links('b', 'a'), links('c', 'a'), [{ ID: 'a', Name: 'named' }], links('a'), [], null];
+  expect(all.map((Policies) => compact.of({ ...emptyToken, Policies }).Policies)).toEqual(all);
+});
+
+test('tokens of one policy have one list of links, and no other object of their own', () => {
+  const random = new SeededRandom(1);
+  const policy = random.uuid();
+  const Tokens = [1, 2].map(() => ({
+    ...emptyToken,
+    AccessorID: random.uuid(),
+    SecretID: random.uuid(),
+    Policies: links(policy),
+  }));
+  const store = new StateStore();
+  store.apply(1, { type: 'ACLTokenSet', request: { Tokens, AllowMissingLinks: true } });
+  const [first, second] = [...store.acl.tokens().result];
+  const objects = Object.values(first!).filter((value) => typeof value === 'object' && value !== null);
+  expect(objects).toEqual([links(policy)]);
+  expect(objects[0]).toBe(second!.Policies);
+});

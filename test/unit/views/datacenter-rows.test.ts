@@ -1,0 +1,46 @@
+import { expect, test } from 'vitest';
+import type { DatacenterView } from '../../../src/http/index.ts';
+import { clockOf, datacenterLines, datacentersInWords } from '../../../src/views/index.ts';
+
+const nowMs = Date.parse('2026-03-01T12:00:00Z');
+const LastSuccess = '2026-03-01T11:58:00Z';
+const well = { Primary: false, Leader: 'a', Servers: 3, Healthy: 3, Error: '', Copies: [] };
+const main: DatacenterView = { ...well, Name: 'main', Primary: true };
+const copy = (What: string, Error = '', at = LastSuccess) => ({ What, LastSuccess: at, Error });
+const branch = (...Copies: ReturnType<typeof copy>[]): DatacenterView => ({ ...well, Name: 'branch', Copies });
+const lost = 'No path to datacenter';
+
+test.each<[string, DatacenterView, object]>([
+  ['the primary', main, { state: 'passing', servers: '3 of 3', leader: 'a leads', copy: 'the primary', why: '' }],
+  ['a copy', branch(copy('roles'), copy('x')), { state: 'passing', copy: 'up to date with main' }],
+  ['one thing alone', branch(copy('roles')), { copy: /^roles up to date with main at \d\d:58:00$/ }],
+  ['one thing alone, old', branch(copy('roles', lost)), { copy: /^roles as of/ }],
+  ['part of it old', branch(copy('roles', lost), copy('x')), { state: 'warning', copy: /^roles as of/, why: lost }],
+  ['all of it old', branch(copy('roles', lost), copy('x', lost)), { copy: /^all as of/ }],
+  ['of unknown age', branch(copy('roles', lost, ''), copy('x')), { copy: 'roles may be old' }],
+  ['Consul', { ...well, Name: 'branch', Copies: null }, { state: 'passing', copy: 'not told by its servers' }],
+  ['a server ill', { ...main, Healthy: 2 }, { state: 'warning', servers: '2 of 3' }],
+  ['no leader', { ...main, Leader: '' }, { state: 'critical', leader: 'nobody leads' }],
+  ['silence', { ...main, Error: lost }, { state: 'critical', leader: 'does not answer', servers: '', why: lost }],
+])('%s', (_, view, expected) => {
+  const [line] = datacenterLines([view, main], nowMs);
+  for (const [key, value] of Object.entries(expected)) {
+    const told = line![key as keyof typeof line];
+    if (value instanceof RegExp) expect(told).toMatch(value);
+    else expect(told).toBe(value);
+  }
+});
+
+test('an old copy is as old as its oldest part', () => {
+  const parts = [copy('roles', lost), copy('tokens', lost, '2026-03-01T11:00:00Z'), copy('x')];
+  const time = clockOf(Date.parse('2026-03-01T11:00:00Z'), nowMs);
+  expect(datacenterLines([main, branch(...parts)], nowMs)[1]!.copy).toBe(`roles and tokens as of ${time}`);
+});
+
+test('a sentence says what the matter is, and what it costs', () => {
+  expect(datacentersInWords([main, branch(copy('roles'))])).toBe('All 2 answer.');
+  expect(datacentersInWords([{ ...main, Error: lost }, branch(copy('roles', lost))])).toBe(
+    'main does not answer: services there are not found. branch goes on with older policies and settings.',
+  );
+  expect(datacentersInWords([{ ...main, Leader: '' }])).toBe('Nobody leads main: nothing can be written there.');
+});

@@ -1,0 +1,87 @@
+import { expect, test } from 'vitest';
+import type { HealthCheck } from '../../../src/model/index.ts';
+import type { ContainerExplanation } from '../../../src/registrator/index.ts';
+import { applyLine, gist, hostView, sentenceOf, snippetOf } from '../../../src/views/index.ts';
+
+const container = (name: string, more: Partial<ContainerExplanation> = {}): ContainerExplanation => ({
+  id: name,
+  name,
+  image: 'web:1',
+  state: 'running',
+  startedAt: '2026-01-01T00:00:00Z',
+  services: [],
+  skipped: [],
+  notes: [],
+  ...more,
+});
+const service = (id: string, containerPort = '80/tcp') => ({
+  id,
+  name: id,
+  address: '10.0.0.1',
+  port: 8080,
+  tags: [],
+  containerPort,
+  decisions: [],
+});
+const check = (ServiceID: string, Status: string, Output = '') =>
+  ({ CheckID: ServiceID, ServiceID, Status, Output, Type: 'http' }) as HealthCheck;
+const unpublished = {
+  port: '9000/tcp',
+  reason: 'not published on the host',
+  hint: 'publish it',
+  set: [],
+  meant: false,
+};
+
+test('trouble stands first, then the newest, and the ports of a container together', () => {
+  const view = hostView({
+    containers: [
+      container('old', { services: [service('old')] }),
+      container('new', { services: [service('new')], startedAt: '2026-02-01T00:00:00Z' }),
+      container('edge', { services: [service('edge-80'), service('edge-443', '443/tcp')] }),
+      container('worker', { skipped: [unpublished] }),
+      container('agent', { skipped: [{ ...unpublished, port: '', meant: true }] }),
+      container('job', { startedAt: '', skipped: [{ ...unpublished, port: '', meant: true }] }),
+    ],
+    services: [],
+    checks: [check('edge-443', 'critical'), check('edge-80', 'passing')],
+    events: [],
+  });
+  expect(view.lines.map(({ key, state }) => [key, state])).toEqual([
+    ['edge', 'passing'],
+    ['edge/443', 'critical'],
+    ['worker', 'none'],
+    ['new', 'passing'],
+    ['old', 'passing'],
+  ]);
+  expect(view.meant.map(({ name }) => name)).toEqual(['agent']);
+  expect(view.ended).toBe(1);
+  expect(sentenceOf(view, true)).toBe('1 service is critical and 1 port is not registered. The other 3 pass.');
+});
+
+test.each([
+  ['HTTP GET http://a:1/x: 503 Service Unavailable Output: no\n', '503 Service Unavailable'],
+  ['TCP connect 10.0.0.1:80: Success', 'port answers'],
+  ['\npong in 3 ms\nmore', 'pong in 3 ms'],
+  ['', 'http check'],
+])('of what a check says, %j, a line shows %j', (Output, line) => {
+  expect(gist({ Output, Type: 'http' })).toBe(line);
+});
+
+test('lines to copy fit where the container comes from', () => {
+  const plain = container('shop');
+  const composed = container('x-shop-1', { compose: { project: 'x', service: 'shop' } });
+  const label = { what: 'label', name: 'SERVICE_CHECK_HTTP', value: 'yes' } as const;
+  expect(snippetOf(label, plain)).toBe('--label SERVICE_CHECK_HTTP=yes');
+  // YAML would take the word for a truth value.
+  expect(snippetOf(label, composed)).toBe('services:\n  shop:\n    labels:\n      SERVICE_CHECK_HTTP: "yes"');
+  expect(snippetOf({ ...label, value: "a b'c" }, plain)).toBe(String.raw`--label 'SERVICE_CHECK_HTTP=a b'\''c'`);
+  const port = { what: 'port', name: '80/tcp', value: '8080' } as const;
+  expect([snippetOf(port, plain), snippetOf(port, composed)]).toEqual([
+    '--publish 8080:80',
+    'services:\n  shop:\n    ports: ["8080:80"]',
+  ]);
+  const flag = { what: 'flag', name: '-ip', key: 'registrator.ip', value: '10.0.0.1' } as const;
+  expect(snippetOf(flag, plain)).toBe('registrator {\n  ip = "10.0.0.1"\n}');
+  expect([applyLine(plain), applyLine(composed)]).toEqual([undefined, 'docker compose up -d shop']);
+});
