@@ -1,12 +1,12 @@
-/** What Consul's agents tell each other by user events in the LAN pool. */
+/** Classifies the user events that Consul agents send in the LAN pool. */
 import { userEventPrefix } from '../model/index.ts';
 
-/** What the names of all events of Consul's own begin with. */
+/** The name prefix of all Consul events. */
 const consulPrefix = 'consul:';
-/** A new leader says its node name; servers look at their members again, agents send all they have. */
+/** A new leader sends its node name in this event. Servers then reconcile their members and agents run a full sync. */
 export const newLeaderEvent = 'consul:new-leader';
 
-/** What an event's name means: a user's event, a new leader, one of Consul's that we do not know, or none of them. */
+/** `unknown` is an unrecognized event with Consul's prefix. `foreign` is an event without that prefix. */
 export type ConsulEventKind = 'user' | 'new-leader' | 'unknown' | 'foreign';
 
 export function consulEventKind(name: string): ConsulEventKind {

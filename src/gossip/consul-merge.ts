@@ -1,12 +1,14 @@
 /**
- * Who may be in one pool with us. Two clusters that join by mistake would become one, so every list of members that a
- * join brings is looked through first, and every single newcomer after that. The texts are the peers'; users search for
- * them.
+ * Decides which members may join a pool. Two clusters that are joined by mistake would merge, so the member list of
+ * every join is validated first, and each new member after that. The error texts match Consul's because users search
+ * for them.
  */
 import { type Member, memberStatus } from '../model/index.ts';
 import { clientRole, consulBuild, parseConsulServer } from './consul-tags.ts';
 
-/** From this build on a node's id is its own; older ones took it from the machine, which containers share. */
+/**
+ * The first Consul version with unique node IDs. Older versions derived the ID from the host, which containers share.
+ */
 const uniqueIdBuild = [0, 8, 5] as const;
 
 export interface LanIdentity {
@@ -16,7 +18,7 @@ export interface LanIdentity {
   readonly segment: string;
 }
 
-/** Why these members cannot be in our LAN pool, or null. */
+/** Returns the reason why these members cannot join the LAN pool, or null if they can. */
 export function lanMergeProblem(own: LanIdentity, members: readonly Member[]): string | null {
   const names = new Map<string, string>();
   for (const member of members) {
@@ -43,7 +45,7 @@ export function lanMergeProblem(own: LanIdentity, members: readonly Member[]): s
   return null;
 }
 
-/** Why these members cannot be in our WAN pool, or null. */
+/** Returns the reason why these members cannot join the WAN pool, or null if they can. */
 export function wanMergeProblem(members: readonly Member[]): string | null {
   const stranger = members.find((member) => parseConsulServer(member) === null);
   return stranger === undefined ? null : `Member '${stranger.Name}' is not a server`;

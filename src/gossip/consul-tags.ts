@@ -1,15 +1,14 @@
 /**
- * What Consul's members say of themselves: everything about a node that others must know before they can call it is in
- * its tags. A member counts as a server only when all of the tags that servers have can be read; one that cannot makes
- * it a stranger everywhere.
+ * Builds and parses the Serf tags of Consul members. The tags hold everything that other agents need in order to call a
+ * node. A member counts as a server only if all of its server tags are valid.
  */
 import type { Member, MemberStatus } from '../model/index.ts';
 
-/** Versions of Consul's own protocol, which every member of this age speaks. */
+/** The Consul protocol versions that agents of the 1.8 era support. */
 export const consulProtocol = { current: 2, min: 2, max: 3 } as const;
 export const raftProtocol = 3;
 
-/** Whether a node knows of ACLs: 2 while it waits for its servers to say that the newer kind is in use. */
+/** The ACL mode of a node. A node advertises `legacy` until its servers report that the new ACL system is in use. */
 export const aclModes = { disabled: '0', enabled: '1', legacy: '2' } as const;
 export type AclMode = (typeof aclModes)[keyof typeof aclModes];
 
@@ -20,7 +19,7 @@ export interface ClientTagFacts {
   readonly datacenter: string;
   /** UUID. */
   readonly nodeId: string;
-  /** Version without a `v`, and the first characters of the revision; "" = none. */
+  /** The version without a leading `v`. The revision below is the start of the commit hash, or "" if there is none. */
   readonly version: string;
   readonly revision: string;
   readonly aclMode: AclMode;
@@ -32,7 +31,7 @@ export interface ServerTagFacts extends ClientTagFacts {
   /** Port of the WAN pool; undefined when there is none. */
   readonly wanPort: number | undefined;
   readonly bootstrap: boolean;
-  /** Servers to wait for before the first election; 0 or 1 says nothing. */
+  /** The number of servers to wait for before the first election. The values 0 and 1 omit the `expect` tag. */
   readonly bootstrapExpect: number;
   readonly nonVoter: boolean;
   readonly useTls: boolean;
@@ -40,18 +39,20 @@ export interface ServerTagFacts extends ClientTagFacts {
 
 type Tags = Readonly<Record<string, string>>;
 
-/** In the place of a real agent's revision: operators, and servers of ours, tell us apart by it. */
+/**
+ * Replaces Consul's revision in the `build` tag, so that operators and Portolan servers can identify Portolan agents.
+ */
 export const ownRevision = 'portolan';
-/** Characters of a revision that are shown. */
+/** The number of revision characters in the `build` tag. */
 const revisionLength = 8;
 
 export function consulClientTags(facts: ClientTagFacts): Tags {
   return { role: clientRole, ...commonTags(facts) };
 }
 
-/** @param pool the WAN pool's members do not say how to reach them there. */
+/** @param pool The `wan_join_port` tag is set only in the LAN pool. */
 export function consulServerTags(facts: ServerTagFacts, pool: 'lan' | 'wan'): Tags {
-  // `bootstrap_expect = 1` is another word for bootstrap.
+  // `bootstrap_expect = 1` is equivalent to `bootstrap`.
   const bootstrap = facts.bootstrap || facts.bootstrapExpect === 1;
   return {
     role: serverRole,
@@ -88,7 +89,7 @@ export interface ConsulServer {
   readonly datacenter: string;
   readonly address: string;
   readonly port: number;
-  /** 0 = it says nothing. */
+  /** 0 if the tag is missing. */
   readonly wanJoinPort: number;
   readonly segment: string;
   readonly bootstrap: boolean;
@@ -97,21 +98,21 @@ export interface ConsulServer {
   readonly useTls: boolean;
   /** `major.minor.patch`. */
   readonly build: string;
-  /** Whether it is one of ours, which knows more than the peer's protocol has. */
+  /** Whether the server runs Portolan, which supports extensions to Consul's protocol. */
   readonly isPortolan: boolean;
   readonly version: number;
   readonly raftVersion: number;
-  /** The `acls` tag; "3" when it says nothing. */
+  /** The `acls` tag, or "3" if the tag is missing. */
   readonly acls: string;
-  /** Numbers of the `ft_` tags by the rest of their names. */
+  /** The values of the `ft_` feature tags, keyed by name without the prefix. */
   readonly features: ReadonlyMap<string, number>;
   readonly status: MemberStatus;
 }
 
-/** What an absent `acls` tag means; never sent. */
+/** The ACL mode of a member without an `acls` tag. It is never sent. */
 export const aclModeUnknown = '3';
 
-/** The server that a member is, or null. */
+/** Parses the server tags of a member. Returns null if the member is not a valid server. */
 export function parseConsulServer(member: Member): ConsulServer | null {
   const { Tags } = member;
   if (Tags['role'] !== serverRole) return null;
@@ -154,7 +155,7 @@ export function parseConsulServer(member: Member): ConsulServer | null {
   };
 }
 
-/** The `major.minor.patch` of the build that a member says it is, or null. */
+/** Returns the `major.minor.patch` version in the `build` tag, or null. */
 export function consulBuild(tags: Tags): string | null {
   return /(?<!\d)\d+\.\d+\.\d+/.exec(tags['build'] ?? '')?.[0] ?? null;
 }

@@ -1,4 +1,4 @@
-/** Membership by gossip: serf's pool over memberlist, and what Consul says in it. */
+/** Gossip-based membership: memberlist, Serf on top of it, and Consul's tags and events. */
 export { type ConsulEventKind, consulEventKind, newLeaderEvent } from './consul-events.ts';
 export { type LanIdentity, lanMergeProblem, wanMergeProblem } from './consul-merge.ts';
 export * from './consul-tags.ts';

@@ -1,6 +1,6 @@
 /**
- * Who waits for the answer to which ping. Acks match by sequence number, the first one wins, and an entry ends with its
- * time.
+ * Tracks the pings that are waiting for an ack. Acks are matched by sequence number. An entry is removed by the first
+ * ack or when it expires.
  */
 import type { Clock, Timer } from '../../interfaces/index.ts';
 
@@ -15,7 +15,7 @@ export class AckTable {
   readonly #waiting = new Map<number, Waiting>();
   #sequence: number;
 
-  /** @param firstSequence where to begin: anywhere in 32 bits. */
+  /** @param firstSequence The initial sequence number, which may be any 32-bit value. */
   constructor(clock: Clock, firstSequence: number) {
     this.#clock = clock;
     this.#sequence = firstSequence;
@@ -30,7 +30,7 @@ export class AckTable {
     return this.#sequence;
   }
 
-  /** @param lifetimeMs when to forget it; undefined: `forget` will be called. */
+  /** @param lifetimeMs The time until the entry expires. If it is undefined, the caller must remove the entry. */
   expect(
     sequence: number,
     lifetimeMs: number | undefined,

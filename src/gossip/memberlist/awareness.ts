@@ -1,12 +1,12 @@
 /**
- * Lifeguard's local health: a member that misses answers it should have had suspects itself first, and gives others
- * more time. The only effect is on the probe interval.
+ * Implements Lifeguard's local health score. A member that misses expected acks assumes that it may be slow itself and
+ * gives other members more time. The score affects only the probe interval.
  */
 export class Awareness {
   readonly #max: number;
   #score = 0;
 
-  /** @param max the score stays below this. */
+  /** @param max The exclusive upper bound of the score. */
   constructor(max: number) {
     this.#max = max;
   }
@@ -26,8 +26,8 @@ export class Awareness {
 }
 
 /**
- * What a failed probe says about ourselves: intermediaries that promised a nack and sent none point at us. Without such
- * intermediaries every failure counts a little.
+ * Returns the score increase for a failed probe. Each missing nack from an intermediary indicates a local problem and
+ * adds 1. If no nacks were expected, the failure itself adds 1.
  */
 export function failedProbeDelta(nacksExpected: number, nacksReceived: number): number {
   return nacksExpected > 0 ? Math.max(0, nacksExpected - nacksReceived) : 1;

@@ -1,14 +1,14 @@
 /**
- * The transmit-limited queue: gossip spreads like a rumour, so each message is told a number of times that grows with
- * the logarithm of the pool and is then forgotten. What was told least goes first; among equals the longest that still
+ * A transmit-limited broadcast queue. Each message is sent a number of times that grows with the logarithm of the pool
+ * size and is then dropped. Messages with the fewest transmissions go first. Ties go to the longest message that still
  * fits, so that packets are full.
  */
 import { retransmitLimit } from './scaling-formulas.ts';
 
 export interface BroadcastOptions {
-  /** A newer message of the same name replaces this one (memberlist: the node it is about). */
+  /** A newer message with the same name replaces this one. memberlist uses the name of the affected node. */
   readonly name?: string;
-  /** The message was sent as often as it should be, was replaced, or dropped. Called once. */
+  /** Called once, when the message reaches its transmit limit, is replaced or is dropped. */
   readonly onFinished?: () => void;
 }
 
@@ -16,16 +16,16 @@ interface Entry {
   readonly message: Uint8Array;
   readonly name: string | undefined;
   readonly onFinished: (() => void) | undefined;
-  /** Grows with every message queued. */
+  /** Increases with every queued message. */
   readonly id: number;
   transmits: number;
 }
 
 export interface BroadcastQueueOptions {
   readonly retransmitMultiplier: number;
-  /** The n of the formula, asked at each draw. */
+  /** Returns the pool size for the retransmit limit. It is called on each `take`. */
   readonly memberCount: () => number;
-  /** Messages held; beyond it those told most often, then the oldest, are dropped. */
+  /** The maximum queue length. On overflow, the messages with the most transmissions are dropped, oldest first. */
   readonly lengthMax: number;
 }
 
@@ -33,7 +33,7 @@ export class BroadcastQueue {
   readonly #retransmitMultiplier: number;
   readonly #memberCount: () => number;
   readonly #lengthMax: number;
-  /** By number of transmissions; inside a tier the longest first, ties newest first. */
+  /** Entries by number of transmissions. Each tier is sorted longest first, then newest first. */
   readonly #tiers: Entry[][] = [];
   readonly #named = new Map<string, Entry>();
   #length = 0;
@@ -49,7 +49,7 @@ export class BroadcastQueue {
     return this.#length;
   }
 
-  /** Queues a message (not empty); it belongs to the queue now. */
+  /** Queues a non-empty message and takes ownership of its buffer. */
   queue(message: Uint8Array, options: BroadcastOptions = {}): void {
     const { name, onFinished } = options;
     if (name !== undefined) {
@@ -65,7 +65,7 @@ export class BroadcastQueue {
     if (this.#length > this.#lengthMax) this.prune(this.#lengthMax);
   }
 
-  /** Messages for one packet: their lengths plus `overhead` each stay within `limit`. Every call counts as sending. */
+  /** Returns the messages for one packet and counts them as sent. Their lengths plus `overhead` each fit in `limit`. */
   take(overhead: number, limit: number): Uint8Array[] {
     const taken: Uint8Array[] = [];
     if (this.#length === 0) return taken;
@@ -75,7 +75,7 @@ export class BroadcastQueue {
     let free = limit;
     for (const tier of this.#tiers) {
       for (let at = firstFitting(tier, 0, free - overhead); at < tier.length;) {
-        // Neighbours are no longer than this one, so usually they fit too and leave together.
+        // The following entries are no longer than this one, so they usually fit too and are removed in one splice.
         let end = at;
         for (; end < tier.length && tier[end]!.message.length + overhead <= free; end++) {
           const entry = tier[end]!;
@@ -97,7 +97,7 @@ export class BroadcastQueue {
     return taken;
   }
 
-  /** Drops what was told most often, then the oldest, until `lengthMax` are left. */
+  /** Shrinks the queue to `lengthMax` by dropping the messages with the most transmissions, oldest first. */
   prune(lengthMax: number): void {
     const dropped: Entry[] = [];
     for (let at = this.#tiers.length - 1; at >= 0 && this.#length - dropped.length > lengthMax; at--) {
@@ -123,7 +123,7 @@ export class BroadcastQueue {
   }
 }
 
-/** Index of the first entry from `from` on whose message has at most `bytes`. */
+/** Returns the index of the first entry at or after `from` whose message is at most `bytes` long. */
 function firstFitting(tier: readonly Entry[], from: number, bytes: number): number {
   let low = from;
   let high = tier.length;
@@ -135,7 +135,7 @@ function firstFitting(tier: readonly Entry[], from: number, bytes: number): numb
   return low;
 }
 
-/** Where `entry` stands, or belongs, in its tier. */
+/** Returns the sorted position of `entry` in its tier. */
 function position(tier: readonly Entry[], entry: Entry): number {
   let low = 0;
   let high = tier.length;

@@ -1,15 +1,15 @@
 /**
- * Gossip waits here so that pings do not: probes are answered as they arrive, statements and user messages when there
- * is time, alive ones first because they save members. Full queues drop what is new, and no sender may fill more than
- * its share of either, so one that floods us crowds out itself.
+ * Defers gossip messages so that they do not delay pings, which are handled on arrival. Alive messages have priority
+ * because they refute suspicions. A full queue drops new messages. Each sender is limited to a share of each queue, so
+ * a flooding sender displaces only its own messages.
  */
 import type { Clock, Timer } from '../../interfaces/index.ts';
 
-/** Messages handled in one go; then sockets and timers get their turn. */
+/** The number of messages handled before yielding to sockets and timers. */
 const batchSize = 256;
-/** Of these so many are for what is not urgent, so that a flood of alive messages does not stop it. */
+/** The part of a batch reserved for low-priority messages, so that a flood of alive messages cannot starve them. */
 const restBatchSize = batchSize / 4;
-/** Part of each queue that one sender may hold. */
+/** The fraction of each queue that one sender may fill. */
 const senderShare = 0.5;
 
 interface Waiting<T> {
@@ -17,7 +17,7 @@ interface Waiting<T> {
   readonly sender: string;
 }
 
-/** The messages of one priority, in the order they came. */
+/** A FIFO queue for the messages of one priority. */
 class Lane<T> {
   #waiting: Waiting<T>[] = [];
   readonly #held = new Map<string, number>();
@@ -26,7 +26,7 @@ class Lane<T> {
     return this.#waiting.length;
   }
 
-  /** @returns whether there was room for it. */
+  /** @returns Whether the message was accepted. */
   push(waiting: Waiting<T>, depth: number): boolean {
     const held = this.#held.get(waiting.sender) ?? 0;
     if (this.#waiting.length >= depth || held >= depth * senderShare) return false;
@@ -60,7 +60,7 @@ export class HandoffQueue<T> {
   readonly #rest = new Lane<T>();
   #timer: Timer | undefined;
 
-  /** @param depth messages per priority. */
+  /** @param depth The maximum number of messages per priority. */
   constructor(
     clock: Clock,
     depth: number,

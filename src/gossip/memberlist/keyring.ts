@@ -1,12 +1,13 @@
 /**
- * The keys a member can decrypt with, and the one it encrypts with, the primary. Rotation is install everywhere, use
- * everywhere, remove everywhere; at each moment every member can read every other.
+ * Holds the gossip encryption keys. All keys decrypt, and the primary key also encrypts. A rotation installs the new
+ * key on all members, makes it primary on all members and then removes the old key, so members can always decrypt each
+ * other's messages.
  */
 
 /** Key sizes in bytes: AES-128, AES-192, AES-256. */
 const keySizes: readonly number[] = [16, 24, 32];
 
-/** A keyring refuses; the texts are the peers'. */
+/** A rejected keyring operation. The messages match memberlist's. */
 export class KeyringError extends Error {
   constructor(message: string) {
     super(message);
@@ -15,12 +16,12 @@ export class KeyringError extends Error {
 }
 
 export class Keyring {
-  /** Primary first. */
+  /** The primary key is first. */
   #keys: readonly Uint8Array[];
 
   /**
-   * @param keys all keys; the first is the primary. Doubles are dropped.
-   * @throws KeyringError on a wrong size or when there is none.
+   * @param keys All keys, with the primary key first. Duplicates are dropped.
+   * @throws KeyringError if a key has an invalid size or the list is empty.
    */
   constructor(keys: readonly Uint8Array[]) {
     if (keys.length === 0) throw new KeyringError('a keyring needs at least one key');
@@ -32,7 +33,7 @@ export class Keyring {
     return this.#keys[0]!;
   }
 
-  /** All keys, the primary first; a new list after every change. */
+  /** All keys, with the primary key first. Every change creates a new array. */
   get keys(): readonly Uint8Array[] {
     return this.#keys;
   }
@@ -41,19 +42,19 @@ export class Keyring {
     return this.#keys.some((known) => sameBytes(known, key));
   }
 
-  /** Adds a key for decryption; one already there is fine. @throws KeyringError on a wrong size. */
+  /** Adds a decryption key unless it is already present. @throws KeyringError if its size is invalid. */
   add(key: Uint8Array): void {
     if (!keySizes.includes(key.length)) throw new KeyringError('key size must be 16, 24 or 32 bytes');
     if (!this.has(key)) this.#keys = [...this.#keys, key.slice()];
   }
 
-  /** Encrypts with this key from now on. @throws KeyringError when it is not on the ring. */
+  /** Makes this key the primary key. @throws KeyringError if it is not in the keyring. */
   use(key: Uint8Array): void {
     if (!this.has(key)) throw new KeyringError('Requested key is not in the keyring');
     this.#keys = [key.slice(), ...this.#keys.filter((known) => !sameBytes(known, key))];
   }
 
-  /** Forgets a key; one not there is fine. @throws KeyringError when it is the primary. */
+  /** Removes a key if it is present. @throws KeyringError if it is the primary key. */
   remove(key: Uint8Array): void {
     if (sameBytes(key, this.primary)) throw new KeyringError('Removing the primary key is not allowed');
     this.#keys = this.#keys.filter((known) => !sameBytes(known, key));

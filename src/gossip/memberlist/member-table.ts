@@ -1,6 +1,6 @@
 /**
- * All records, with the three orders they are needed in: by name, at random (gossip and indirect probes), and in the
- * shuffled round in which they are probed. Nothing here walks all of them per packet.
+ * Stores the member records and supports three access patterns: by name, at random (for gossip and indirect probes) and
+ * in shuffled probe order. No per-packet operation scans the whole table.
  */
 import { encodeShape } from '../../codec/index.ts';
 import type { Random } from '../../interfaces/index.ts';
@@ -8,15 +8,15 @@ import type { Suspicion } from './suspicion.ts';
 import type { MemberlistMember, MemberState } from './types.ts';
 import { pushPullNode } from './wire/messages.ts';
 
-/** Numbers of the states on the wire. */
+/** The wire encoding of member states. */
 export const stateNumbers: Readonly<Record<MemberState, number>> = { alive: 0, suspect: 1, dead: 2, left: 3 };
 
 export class MemberRecord {
   #member: MemberlistMember;
-  /** When the state last changed, monotonic ms. */
+  /** The time of the last state change, in monotonic ms. */
   stateChangedMs: number;
   suspicion: Suspicion | undefined;
-  /** Place in the table's list; the table's own. */
+  /** The index in the table's list. Only the table sets it. */
   position = 0;
 
   constructor(member: MemberlistMember, nowMs: number) {
@@ -36,16 +36,16 @@ export class MemberRecord {
     return isPresent(this.#member);
   }
 
-  /** For the table only, which counts. */
+  /** Only the table may call this, because it maintains the count of present members. */
   replace(member: MemberlistMember): void {
     this.#member = member;
   }
 }
 
-/** Encoded members, as long as those live. */
+/** Caches the encoding of each member object. */
 const encodedMembers = new WeakMap<MemberlistMember, Uint8Array>();
 
-/** A member as push/pull sends it; encoded once, because members never change. */
+/** Returns the push/pull encoding of a member. The result is cached because member objects are immutable. */
 export function encodedMember(member: MemberlistMember): Uint8Array {
   let encoded = encodedMembers.get(member);
   if (encoded === undefined) {
@@ -63,7 +63,7 @@ export function encodedMember(member: MemberlistMember): Uint8Array {
   return encoded;
 }
 
-/** Alive, or suspect, which is alive until proven otherwise. */
+/** Returns whether the member is alive or suspect. A suspect member counts as alive until it is declared dead. */
 export function isPresent({ state }: MemberlistMember): boolean {
   return state === 'alive' || state === 'suspect';
 }
@@ -76,14 +76,14 @@ export function versionBytesOf({ protocol, delegate }: MemberlistMember): Uint8A
 export class MemberTable {
   readonly #random: Random;
   readonly #byName = new Map<string, MemberRecord>();
-  /** In no order; drawing from it shuffles it. */
+  /** Unordered. `choose` shuffles it in place. */
   readonly #all: MemberRecord[] = [];
   #round: MemberRecord[] = [];
   #roundAt = 0;
   #present = 0;
   readonly #onCompany: () => void;
 
-  /** @param onCompany called for each record that is not the first. */
+  /** @param onPeerAdded Called for each added record except the first. */
   constructor(random: Random, onCompany: () => void = () => {}) {
     this.#random = random;
     this.#onCompany = onCompany;
@@ -93,12 +93,12 @@ export class MemberTable {
     return this.#all.length;
   }
 
-  /** Whether there is at most one record, which is the own. */
+  /** Whether the table holds no record other than the local member's. */
   get isAlone(): boolean {
     return this.#all.length <= 1;
   }
 
-  /** Members alive or suspect. */
+  /** The number of alive or suspect members. */
   get present(): number {
     return this.#present;
   }
@@ -116,7 +116,7 @@ export class MemberTable {
     record.position = this.#all.length;
     this.#all.push(record);
     if (record.isPresent) this.#present++;
-    // At a random place of the round, so that members that came together are not probed in a burst by everyone.
+    // A random position in the round keeps members that joined together from being probed in a burst by the whole pool.
     const at = this.#integer(this.#round.length + 1);
     this.#round.push(record);
     const last = this.#round.length - 1;
@@ -130,10 +130,10 @@ export class MemberTable {
     record.replace(member);
   }
 
-  /** Up to `count` different records in random order for which `accept` holds. */
+  /** Returns up to `count` distinct records that satisfy `accept`, in random order. */
   choose(count: number, accept: (record: MemberRecord) => boolean): MemberRecord[] {
     const chosen: MemberRecord[] = [];
-    // A shuffle that stops as soon as it has enough: few steps when most fit, and still complete when few do.
+    // A partial shuffle takes few steps when most records match and still finds all matches when few do.
     for (let at = 0; at < this.#all.length && chosen.length < count; at++) {
       const other = at + this.#integer(this.#all.length - at);
       const record = this.#all[other]!;
@@ -145,8 +145,8 @@ export class MemberTable {
   }
 
   /**
-   * The next record to probe for which `accept` holds, each once a round.
-   * @param isExpired records to forget, asked when a round begins.
+   * Returns the next record to probe that satisfies `accept`. Each record is returned once per round.
+   * @param isExpired Selects the records to remove at the start of a round.
    */
   nextToProbe(
     accept: (record: MemberRecord) => boolean,

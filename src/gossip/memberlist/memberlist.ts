@@ -1,6 +1,6 @@
 /**
- * A member of a pool: packets and streams come in, are taken apart and go to the mechanism they belong to; four tickers
- * drive probing, gossip and push/pull. The mechanisms have their own files; here they are put together.
+ * Assembles a memberlist node from its components. It decodes incoming packets and streams and dispatches them. Tickers
+ * drive probing, gossip and push/pull.
  */
 import type { DatagramSocket, Endpoint, Stream, StreamListener } from '../../interfaces/index.ts';
 import { AckTable } from './ack-table.ts';
@@ -42,12 +42,12 @@ import { openPacket, packetBudget, sealPackets, type Security } from './wire/pac
 import { encodeStreamUser, type StreamMessage } from './wire/stream-message.ts';
 import { ownProtocol, protocolStep } from './wire/versions.ts';
 
-/** With port 0 packets and streams must get the same number; so often a free one is tried. */
+/** The number of attempts to find a port that is free for both UDP and TCP when the configured port is 0. */
 const bindAttemptsMax = 10;
-/** Type byte of a user message in a packet. */
+/** The size of a user message's type byte. */
 const userOverhead = 1;
 
-/** Makes a member; nothing happens before `start`. @throws Error when the options make no sense. */
+/** Creates a node, which is inactive until `start`. @throws Error if the options are invalid. */
 export function createMemberlist(options: MemberlistOptions): Memberlist {
   return new Member(options);
 }
@@ -64,7 +64,7 @@ class Member implements Memberlist {
   readonly #streams: StreamService;
   readonly #handoff: HandoffQueue<{ readonly type: number; readonly body: Uint8Array }>;
   readonly #tickers: readonly Ticker[];
-  /** Rejects what waits, at shutdown. */
+  /** Callbacks that reject the pending operations at shutdown. */
   readonly #waiting = new Set<(error: Error) => void>();
   #socket: DatagramSocket | undefined;
   #listener: StreamListener | undefined;
@@ -208,7 +208,9 @@ class Member implements Memberlist {
     this.#statements.introduceKnown(this.#options.knownMembers ?? []);
   }
 
-  /** Whoever is alone has nobody to probe or to tell: the first record besides the own sets off what is repeated. */
+  /**
+   * Starts the tickers. They are idle while the local member is alone, because there is no peer to probe or gossip to.
+   */
   #wakeTickers(): void {
     this.#prober.wake();
     for (const ticker of this.#tickers) ticker.wake();
@@ -230,7 +232,7 @@ class Member implements Memberlist {
           await this.#exchangeState(target, true);
           joined++;
         } catch (error) {
-          // Sic: without the port, which the reason tells when it matters.
+          // The port is omitted on purpose. The underlying error includes it where it matters.
           errors.push(`Failed to join ${target.address}: ${(error as Error).message}`);
         }
       }
@@ -280,7 +282,7 @@ class Member implements Memberlist {
     await this.#streams.send(to, encodeStreamUser(message));
   }
 
-  // Starting
+  // Startup
 
   async #bind(): Promise<void> {
     const { bind, streams, datagrams } = this.#options;
@@ -318,7 +320,7 @@ class Member implements Memberlist {
     return meta;
   }
 
-  /** Waits until a broadcast was spread, but not longer than `timeoutMs`. */
+  /** Waits until a broadcast has been transmitted, for at most `timeoutMs`. */
   #untilSent(timeoutMs: number, timeoutText: string, queue: (onSent: () => void) => void): Promise<void> {
     return new Promise((resolve, reject) => {
       const settle = (error: Error | undefined): void => {
@@ -333,7 +335,7 @@ class Member implements Memberlist {
     });
   }
 
-  // Packets in
+  // Incoming packets
 
   #onPacket(packet: Uint8Array, from: Endpoint): void {
     if (this.#isShutDown) return;
@@ -406,9 +408,9 @@ class Member implements Memberlist {
     }
   }
 
-  // Packets out
+  // Outgoing packets
 
-  /** Sends one message, with as much gossip behind it as fits. */
+  /** Sends one message and piggybacks as much gossip as fits. */
   #sendDirect(to: Endpoint, message: Uint8Array): void {
     this.#send(to, [message, ...this.#takeBroadcasts(message.length + compoundPartBytes)], false);
   }
@@ -422,7 +424,9 @@ class Member implements Memberlist {
     }
   }
 
-  /** Gossip for a packet of which `directBytes` are taken: statements first, then what the layer above has. */
+  /**
+   * Returns gossip for a packet with `directBytes` already used. Membership messages precede the delegate's messages.
+   */
   #takeBroadcasts(directBytes: number): Uint8Array[] {
     const budget = packetBudget(this.#options.profile.packetBytesMax, this.#security, directBytes);
     const messages = this.#statements.broadcasts.take(compoundPartBytes, budget);
@@ -505,7 +509,7 @@ class Member implements Memberlist {
     const reply = await this.#streams.exchange(to, this.#pushPull.localState(isJoin));
     if (this.#isShutDown) throw new Error('memberlist: shut down');
     if (reply.type !== 'pushPull') throw new Error(`received invalid msgType (${reply.type})`);
-    // The reply repeats our flag, but it is we who know.
+    // The reply echoes the join flag, but the local value is authoritative.
     this.#pushPull.merge({ ...reply, join: isJoin });
   }
 

@@ -1,7 +1,7 @@
 /**
- * Failure detection: each interval one member is asked whether it lives, directly, then through others, then by stream.
- * The round goes through all members in shuffled order, so that everyone is asked within a bounded time and no two
- * members ask in step.
+ * Implements SWIM failure detection. In each interval one member is pinged directly, then indirectly through other
+ * members and over TCP. Members are probed in shuffled rounds, so each one is probed within a bounded time and
+ * different nodes do not probe in the same order.
  */
 import type { Clock, Endpoint, Logger, Metrics, Random, Timer } from '../../interfaces/index.ts';
 import type { AckTable } from './ack-table.ts';
@@ -24,10 +24,11 @@ import {
 } from './wire/messages.ts';
 import { protocolStep } from './wire/versions.ts';
 
-/** Indirect probes we run for others at one time; beyond it they get neither ack nor nack. */
+/**
+ * The maximum number of concurrent indirect probes for other members. Further requests get neither an ack nor a nack.
+ */
 const relaysMax = 1_024;
 
-/** What a probe needs of the rest. */
 export interface ProbePorts {
   readonly profile: MemberlistProfile;
   readonly table: MemberTable;
@@ -35,13 +36,13 @@ export interface ProbePorts {
   readonly acks: AckTable;
   readonly awareness: Awareness;
   readonly delegate: Partial<MemberlistDelegate>;
-  /** Sends a direct message, with gossip in the room that is left. */
+  /** Sends a message and piggybacks gossip in the remaining space. */
   readonly sendDirect: (to: Endpoint, message: Uint8Array) => void;
-  /** Sends these messages and nothing else. */
+  /** Sends these messages without piggybacked gossip. */
   readonly sendBare: (to: Endpoint, messages: readonly Uint8Array[], options: { readonly crc: boolean }) => void;
-  /** Asks by stream; resolves to whether it was answered in time. */
+  /** Pings over TCP and resolves to whether the ack arrived in time. */
   readonly streamPing: (to: Endpoint, request: Ping, timeoutMs: number) => Promise<boolean>;
-  /** The verdict: nobody got an answer. */
+  /** Called when the direct, indirect and TCP pings have all failed. */
   readonly onFailed: (record: MemberRecord) => void;
   readonly clock: Clock;
   readonly random: Random;
@@ -54,7 +55,7 @@ export class Prober {
   readonly #ticker: Ticker;
   #timers: Timer[] = [];
   #sequence: number | undefined;
-  /** An interval passed while a slow probe still ran. */
+  /** Whether a tick was skipped because a slow probe was still running. */
   #missedTick = false;
   #relays = 0;
   #stopped = false;
@@ -69,7 +70,7 @@ export class Prober {
     });
   }
 
-  /** Begins to probe, or goes on after a time without anybody to probe. */
+  /** Starts probing, or resumes it after a period without other members. */
   wake(): void {
     this.#ticker.wake();
   }
@@ -110,7 +111,7 @@ export class Prober {
 
     acks.expect(
       sequence,
-      // It ends with the verdict.
+      // The entry needs no lifetime because `#finish` removes it.
       undefined,
       (payload) => {
         if (isDirect) delegate.notifyPingComplete?.(record.member, clock.monotonicMs() - sentMs, payload);
@@ -149,7 +150,7 @@ export class Prober {
       this.#ports.sendDirect(endpoint, message);
       return;
     }
-    // A suspect learns at once what is said of it, and can refute with its answer (the buddy system).
+    // Lifeguard's buddy system: the ping carries the suspect message, so the target can refute it along with its ack.
     const accusation = encodeMessage(messageType.suspect, suspect, {
       Incarnation: target.incarnation,
       Node: target.name,
@@ -159,7 +160,7 @@ export class Prober {
     this.#ports.sendBare(endpoint, [message, accusation], { crc });
   }
 
-  /** @returns how many of those asked will report a failure of theirs to us. */
+  /** @returns The number of intermediaries that will send a nack if their ping fails. */
   #probeThroughOthers(record: MemberRecord, sequence: number): number {
     const { profile, table, self, sendDirect } = this.#ports;
     const target = record.member;
@@ -195,7 +196,7 @@ export class Prober {
     this.#timers = [clock.after(0, () => this.#tick())];
   }
 
-  /** Answers a ping. @param from where the packet came from. */
+  /** Responds to a ping. @param from The source address of the packet. */
   servePing(request: Ping, from: Endpoint): void {
     const { logger, self, delegate, sendDirect } = this.#ports;
     if (request.Node !== '' && request.Node !== self().name) {
@@ -210,7 +211,7 @@ export class Prober {
     sendDirect(replyTo(request, from), message);
   }
 
-  /** Probes for another member, which gets our answer instead of the target's. */
+  /** Pings a target on behalf of another member and relays the result. */
   serveIndirectPing(request: IndirectPing, from: Endpoint, target: Endpoint): void {
     const { acks, clock, profile, sendDirect } = this.#ports;
     if (this.#relays >= relaysMax) return;
@@ -247,7 +248,7 @@ export class Prober {
   }
 }
 
-/** Where the answer to a probe goes: to what the request says, else to where it came from. */
+/** Returns the reply address given in the request, or the packet's source address if there is none. */
 function replyTo(
   request: { readonly SourceAddr: Uint8Array | null; readonly SourcePort: number },
   from: Endpoint,

@@ -1,6 +1,6 @@
 /**
- * Push/pull: two members show each other everything they hold, which repairs what gossip lost and is how one joins. The
- * one asked replies before it merges, so the asker never learns of a refusal.
+ * Implements push/pull, in which two members exchange their full state. It repairs lost gossip and is also how a node
+ * joins. The receiver replies before it merges, so the initiator is not informed if the merge is rejected.
  */
 import type { Logger, Metrics } from '../../interfaces/index.ts';
 import { encodedMember } from './member-table.ts';
@@ -29,15 +29,15 @@ export class PushPull {
     this.#metrics = options.metrics;
   }
 
-  /** All we hold, ourselves and the dead included. */
+  /** Encodes all records, including the local member and dead members. */
   localState(isJoin: boolean): Uint8Array {
     const nodes = this.#statements.table.all().map(({ member }) => encodedMember(member));
     return encodePushPull(isJoin, nodes, this.#delegate.localState?.(isJoin) ?? new Uint8Array());
   }
 
   /**
-   * Takes over a peer's state.
-   * @throws Error when the versions do not fit or the layer above refuses; nothing was merged then.
+   * Merges the state of a peer.
+   * @throws Error if the versions are incompatible or the delegate rejects the merge. Nothing is merged in that case.
    */
   merge({ join, nodes, userState }: PushPullMessage): void {
     this.#metrics.sample(['memberlist', 'pushPullNodes'], nodes.length);
@@ -50,7 +50,7 @@ export class PushPull {
     if (userState.length > 0) this.#delegate.mergeRemoteState?.(userState, join);
   }
 
-  /** {@link merge} for the side that was asked, which has nobody to tell. */
+  /** Runs {@link merge} on the receiving side, which has already replied and can only log an error. */
   mergeServed(request: PushPullMessage, from: string): void {
     try {
       this.merge(request);

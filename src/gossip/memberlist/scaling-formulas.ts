@@ -1,22 +1,22 @@
 /**
- * How memberlist scales with the number of members `n`. Pure arithmetic, equal to the peers' to the millisecond:
- * members that disagreed here would disagree about who is dead.
+ * The formulas that scale memberlist's timing with the number of members `n`. They match the Go implementation to the
+ * millisecond, because members with different timeouts would disagree about which members are dead.
  */
 
-/** Above this many members push/pull becomes rarer, because each exchange becomes longer. */
+/** Above this pool size, push/pull runs less often because each exchange is larger. */
 const pushPullScaleThreshold = 32;
 
-/** Shortest suspicion, ms: `multiplier` probe intervals, more in large pools. */
+/** Returns the minimum suspicion timeout in ms: `multiplier` probe intervals, or more in large pools. */
 export function suspicionMinMs(multiplier: number, n: number, probeIntervalMs: number): number {
   const scale = Math.max(1, Math.log10(Math.max(1, n)));
-  // Three decimals, as the peers' integer arithmetic leaves.
+  // The scale is truncated to three decimals to match the integer arithmetic of the Go implementation.
   return Math.trunc((multiplier * Math.trunc(scale * 1000) * probeIntervalMs) / 1000);
 }
 
 /**
- * Time left for a suspicion that others share, ms; zero or less: it is over.
- * @param confirmations independent ones so far, at most `k`.
- * @param k confirmations at which the shortest time is reached, 1 or more.
+ * Returns the remaining time of a confirmed suspicion in ms. Zero or less means that it has expired.
+ * @param confirmations The number of independent confirmations so far, at most `k`.
+ * @param k The number of confirmations at which the minimum timeout is reached, at least 1.
  */
 export function suspicionRemainingMs(
   confirmations: number,
@@ -29,7 +29,7 @@ export function suspicionRemainingMs(
   return Math.max(minMs, Math.floor(maxMs - share * (maxMs - minMs))) - elapsedMs;
 }
 
-/** How often one broadcast is sent before it is dropped. */
+/** Returns how many times a broadcast is sent before it is dropped. */
 export function retransmitLimit(multiplier: number, n: number): number {
   return multiplier * Math.ceil(Math.log10(n + 1));
 }

@@ -1,6 +1,6 @@
 /**
- * SWIM's rules for what members say about each other: alive, suspect, dead. Incarnations order the statements about one
- * node; only the node itself raises its own, which is how it refutes what others say.
+ * Applies SWIM's alive, suspect and dead messages to the member table. Incarnation numbers order the messages about a
+ * node. Only the node itself increments its incarnation, which is how it refutes a suspicion.
  */
 import type { Clock, Logger, Metrics, Random } from '../../interfaces/index.ts';
 import type { Awareness } from './awareness.ts';
@@ -23,16 +23,19 @@ import {
 } from './wire/messages.ts';
 import { sameVersions, versionBytesLength, versionsOf } from './wire/versions.ts';
 
-/** Longest name we take, bytes: host names have 253. */
+/** The maximum length of a node name, in bytes. Host names have at most 253. */
 const nameBytesMax = 512;
-/** Most members we remember; no pool known has half as many. */
+/** The maximum number of records. The largest known pools have fewer than half as many members. */
 const recordsMax = 65_536;
-/** The last incarnation. It cannot be refuted, so nobody is believed who claims it of us. */
+/** The highest incarnation. It cannot be refuted, so messages that use it for the local node are ignored. */
 const incarnationLast = 0xffff_ffff;
-/** Statements waiting to be spread: one a member, so more than there are members are never needed. */
+/** The broadcast queue holds at most one message per member. */
 const broadcastsMax = recordsMax;
 
-/** Accusers answered in one gossip interval: more than there are, and too few to make others suffer by us. */
+/**
+ * The maximum number of direct refutations per gossip interval. It exceeds the normal need but prevents traffic
+ * amplification.
+ */
 const remindersMax = 8;
 
 const noBytes: Uint8Array = new Uint8Array();
@@ -52,7 +55,7 @@ export class Statements {
   readonly #remind: (accuser: MemberlistMember, message: Uint8Array) => void;
   #self: MemberRecord | undefined;
   #isLeaving = false;
-  /** Accusers told directly that we live, and since when they are counted, monotonic ms. */
+  /** The number of direct refutations in the current window, and the start of the window in monotonic ms. */
   #reminders = { count: 0, sinceMs: 0 };
 
   constructor(options: {
@@ -65,9 +68,9 @@ export class Statements {
     readonly random: Random;
     readonly logger: Logger;
     readonly metrics: Metrics;
-    /** Sends one statement to one member. */
+    /** Sends one message directly to one member. */
     readonly remind: (accuser: MemberlistMember, message: Uint8Array) => void;
-    /** There is somebody besides us; called for each. */
+    /** Called for each remote member that is added to the table. */
     readonly onCompany: () => void;
   }) {
     this.#selfName = options.name;
@@ -87,7 +90,7 @@ export class Statements {
     });
   }
 
-  /** The own record. @throws Error before `introduceSelf`. */
+  /** The record of the local member. @throws Error if it has not been added yet. */
   get self(): MemberRecord {
     if (this.#self === undefined) throw new Error('memberlist: not started');
     return this.#self;
@@ -97,12 +100,12 @@ export class Statements {
     return this.#isLeaving;
   }
 
-  /** Stops all suspicions. */
+  /** Cancels all suspicion timers. */
   stop(): void {
     for (const record of this.table.all()) record.suspicion?.cancel();
   }
 
-  /** Puts ourselves into the table and announces us. */
+  /** Adds the local member to the table and broadcasts an alive message for it. */
   introduceSelf(member: MemberlistMember): void {
     this.#self = new MemberRecord(member, this.#clock.monotonicMs());
     this.table.add(this.#self);
@@ -110,7 +113,7 @@ export class Statements {
     this.#delegate.notifyJoin?.(member);
   }
 
-  /** Takes members as known for long: nothing is announced of them. */
+  /** Adds members to the table without broadcasting them. */
   introduceKnown(members: readonly MemberlistMember[]): void {
     for (const member of members) {
       if (this.table.get(member.name) !== undefined) continue;
@@ -119,7 +122,7 @@ export class Statements {
     }
   }
 
-  /** Announces new meta of ours. @param onSent it was spread, or a newer statement about us took over. */
+  /** Broadcasts new local metadata. @param onSent Called when the broadcast has finished or has been superseded. */
   updateSelf(meta: Uint8Array, onSent: () => void): void {
     const { member } = this.self;
     const updated = { ...member, meta, incarnation: nextIncarnation(member.incarnation) };
@@ -128,14 +131,14 @@ export class Statements {
     if (!sameBytes(member.meta, meta)) this.#delegate.notifyUpdate?.(updated);
   }
 
-  /** Announces that we go. @param onSent as in `updateSelf`. */
+  /** Broadcasts that the local member is leaving. @param onSent See `updateSelf`. */
   leave(onSent: () => void): void {
     this.#isLeaving = true;
     const { name, incarnation } = this.self.member;
     this.#bury(this.self, { Incarnation: incarnation, Node: name, From: name }, onSent);
   }
 
-  /** @param sender address it came from, when that is known. */
+  /** @param sender The source address of the message, if it is known. */
   alive(message: Alive, sender?: string): void {
     const name = message.Node;
     if (name === this.#selfName && this.#isLeaving) return;
@@ -196,7 +199,8 @@ export class Statements {
       this.#remindAccuser(message.From);
       return;
     }
-    // Of a higher incarnation: it has refuted what we suspect, unheard by us, so this is another suspicion.
+    // A higher incarnation means that the node refuted the earlier suspicion and we missed it, so a new suspicion
+    // starts.
     this.#endSuspicion(record);
     this.#metrics.count(['memberlist', 'msg', 'suspect']);
     this.#broadcastSuspect(message);
@@ -226,7 +230,10 @@ export class Statements {
     this.#bury(record, message);
   }
 
-  /** The members of a push/pull; entries that could harm us or others are left out. */
+  /**
+   * Converts the entries of a push/pull to members. Malformed entries, which could harm this node or its peers, are
+   * skipped.
+   */
   remoteMembers(nodes: readonly PushPullNode[]): MemberlistMember[] {
     return nodes.flatMap((node) => {
       const state = states[node.State];
@@ -235,7 +242,7 @@ export class Statements {
     });
   }
 
-  /** Takes over what a peer holds. */
+  /** Merges the member list of a peer. */
   merge(members: readonly MemberlistMember[]): void {
     for (const member of members) {
       const { name: Node, incarnation: Incarnation } = member;
@@ -246,7 +253,7 @@ export class Statements {
         case 'left':
           this.dead({ Incarnation, Node, From: Node });
           break;
-        // A peer's verdict is hearsay: the node gets its chance to refute here too.
+        // A peer's dead state is treated only as a suspicion, so that the node can refute it here too.
         case 'dead':
         case 'suspect':
           this.suspect({ Incarnation, Node, From: this.#selfName });
@@ -254,9 +261,9 @@ export class Statements {
     }
   }
 
-  /** A new name. */
+  /** Adds a member that is not in the table yet. */
   #admit(stated: MemberlistMember): void {
-    // The record would begin with incarnation 0, and only a higher one is news.
+    // A new record would start at incarnation 0, and only a higher incarnation counts as an update.
     if (stated.incarnation === 0 || !this.#addressAllowed(stated)) return;
     if (this.table.size >= recordsMax) {
       this.#metrics.count(['memberlist', 'records', 'dropped']);
@@ -268,7 +275,10 @@ export class Statements {
     this.#delegate.notifyJoin?.(stated);
   }
 
-  /** Whether a statement is about an earlier incarnation; who says such a thing of us has missed our refutation. */
+  /**
+   * Returns whether a message refers to an earlier incarnation. If it is about the local node, the sender missed our
+   * refutation, which is resent.
+   */
   #isOutdated(message: Suspect | Dead, record: MemberRecord): boolean {
     if (message.Incarnation >= record.member.incarnation) return false;
     if (record === this.#self && !this.#isLeaving) this.#remindAccuser(message.From);
@@ -276,9 +286,9 @@ export class Statements {
   }
 
   /**
-   * Tells an accuser directly that we live. Gossip may miss the one member that waits for our refutation, does not
-   * repeat it, and the peers' rules know no answer to an accusation of the past: it would hold us for failed until the
-   * next push/pull.
+   * Sends an alive message directly to an accuser. Gossip may miss the one member that is waiting for the refutation,
+   * and memberlist does not respond to outdated accusations. Without this message, the accuser would consider this node
+   * failed until the next push/pull.
    */
   #remindAccuser(name: string): void {
     const accuser = this.table.get(name);
@@ -290,7 +300,7 @@ export class Statements {
     this.#remind(accuser.member, encodeMessage(messageType.alive, alive, aliveOf(this.self.member)));
   }
 
-  /** Raises our incarnation above what was said of us. */
+  /** Raises the local incarnation above the one in the accusation and broadcasts it. */
   #refute(accusedIncarnation: number, statement: string): void {
     if (accusedIncarnation >= incarnationLast) {
       this.#logger.warn('ignoring a statement about us that cannot be refuted', { statement });
@@ -321,7 +331,7 @@ export class Statements {
     this.#delegate.notifyLeave?.(record.member);
   }
 
-  /** Whether another address may take over the name. */
+  /** Returns whether a node at another address may take over the name. */
   #mayReplace(record: MemberRecord): boolean {
     const { deadNodeReclaimMs } = this.#profile;
     if (record.member.state === 'left') return true;
@@ -365,8 +375,8 @@ export class Statements {
   }
 
   /**
-   * The member an alive statement describes; undefined when it must not be repeated to anyone: peers crash on short
-   * version bytes.
+   * Builds a member from an alive message. Returns undefined if the message is malformed and must not be forwarded: the
+   * Go implementation crashes on a short version array.
    */
   #memberOf(message: Alive, known: MemberlistMember | undefined): MemberlistMember | undefined {
     const versionBytes = message.Vsn ?? noBytes;
@@ -392,7 +402,7 @@ export class Statements {
       name: message.Node,
       address: sameAddress ? known.address : addressTextOf(addressBytes),
       addressBytes: sameAddress ? known.addressBytes : addressBytes,
-      // Port 0 stands for the port that everyone in the pool uses.
+      // Port 0 means the port that the whole pool uses.
       port: message.Port === 0 ? (this.#self?.member.port ?? 0) : message.Port,
       meta,
       state: 'alive',
@@ -413,7 +423,9 @@ function aliveOf(member: MemberlistMember): Alive {
   };
 }
 
-/** Most gossip says what is known already; this is told before anything is made of it. */
+/**
+ * Detects an alive message that contains nothing new. Most gossip is redundant, so this check precedes all other work.
+ */
 function isOldNews(message: Alive, known: MemberlistMember): boolean {
   return (
     message.Incarnation <= known.incarnation &&

@@ -1,19 +1,19 @@
 /**
- * Streams: one request each, perhaps one reply, then closed. Every exchange ends at the stream timeout whatever the
- * peer does, and a peer that opens many is turned away.
+ * Handles memberlist's TCP streams. Each stream carries one request and at most one reply. Every exchange ends at the
+ * stream timeout regardless of the peer's behaviour, and the number of concurrent incoming streams is limited.
  */
 import type { Clock, Endpoint, Logger, Random, Stream, StreamNetwork } from '../../interfaces/index.ts';
 import type { Security } from './wire/packet.ts';
 import { encodeStreamError, sealStream, type StreamMessage, StreamMessageReader } from './wire/stream-message.ts';
 
-/** Streams served at one time, as many as a peer serves push/pulls. */
+/** The maximum number of concurrent incoming streams. It matches memberlist's limit on concurrent push/pulls. */
 const servedMax = 127;
 
 export interface StreamServicePorts {
   readonly security: Security;
   readonly timeoutMs: number;
   readonly compress: boolean;
-  /** What to answer to a request; null: nothing. `afterReply` runs when the answer is on its way. */
+  /** Handles a request. A null `reply` sends nothing. `afterReply` runs after the reply has been written. */
   readonly serve: (
     request: StreamMessage,
     remote: Endpoint,
@@ -34,7 +34,7 @@ export class StreamService {
     this.#ports = ports;
   }
 
-  /** Ends every stream at once. */
+  /** Destroys all open streams. */
   stop(): void {
     this.#stopped = true;
     for (const stream of this.#open) stream.destroy();
@@ -87,8 +87,8 @@ export class StreamService {
   }
 
   /**
-   * Sends a request and waits for the answer.
-   * @throws Error when there is none within the timeout, or it is an error.
+   * Sends a request and waits for the reply.
+   * @throws Error on timeout or if the reply is an error message.
    */
   async exchange(to: Endpoint, request: Uint8Array, timeoutMs: number = this.#ports.timeoutMs): Promise<StreamMessage> {
     const reply = await this.#talk(to, request, timeoutMs, true);
@@ -97,7 +97,7 @@ export class StreamService {
     return reply;
   }
 
-  /** Sends a message that has no answer. @throws Error when it cannot be delivered. */
+  /** Sends a message that expects no reply. @throws Error if it cannot be delivered. */
   async send(to: Endpoint, message: Uint8Array): Promise<void> {
     await this.#talk(to, message, this.#ports.timeoutMs, false);
   }
@@ -146,7 +146,7 @@ export class StreamService {
         },
       });
       stream.write(this.#seal(request, true));
-      // Where an answer is expected, older peers take the end of our side for the end of the stream.
+      // The stream stays open if a reply is expected, because older peers treat a half-close as the end of the stream.
       if (!expectsReply) stream.end();
     });
   }

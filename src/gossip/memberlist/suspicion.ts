@@ -1,6 +1,7 @@
 /**
- * Lifeguard's suspicion: it starts long, and each member that independently suspects the same node makes it shorter. A
- * single slow accuser so has to wait, while a dead node, whom all miss, goes quickly.
+ * Implements Lifeguard's dynamic suspicion timeout. The timeout starts long and shrinks with each member that
+ * independently suspects the same node. A single slow accuser therefore has to wait, while a node that is really dead
+ * is removed quickly.
  */
 import type { Clock, Timer } from '../../interfaces/index.ts';
 import { suspicionMinMs, suspicionRemainingMs } from './scaling-formulas.ts';
@@ -9,11 +10,11 @@ import { afterPatiently } from './timers.ts';
 export interface SuspicionTimes {
   readonly minMs: number;
   readonly maxMs: number;
-  /** Confirmations that bring it down to the minimum; 0: it starts there. */
+  /** The number of confirmations that reduce the timeout to the minimum. With 0, the timeout starts at the minimum. */
   readonly k: number;
 }
 
-/** @param n records held, ourselves and the dead included. */
+/** @param n The number of records, including the local member and dead members. */
 export function suspicionTimes(
   profile: {
     readonly suspicionMultiplier: number;
@@ -34,7 +35,7 @@ export class Suspicion {
   readonly #times: SuspicionTimes;
   readonly #onTimeout: (confirmations: number) => void;
   readonly #startedMs: number;
-  /** Who suspects; the first accuser is among them but is no confirmation. */
+  /** The members that suspect the node. The first accuser is included but does not count as a confirmation. */
   readonly #accusers = new Set<string>();
   #confirmations = 0;
   #timer: Timer;
@@ -48,7 +49,7 @@ export class Suspicion {
     this.#timer = this.#arm(times.k === 0 ? times.minMs : times.maxMs);
   }
 
-  /** Counts a confirmation. @returns whether it is news, to be told on. */
+  /** Counts a confirmation. @returns Whether it is new and should be rebroadcast. */
   confirm(from: string): boolean {
     const { k, minMs, maxMs } = this.#times;
     if (this.#confirmations >= k || this.#accusers.has(from)) return false;

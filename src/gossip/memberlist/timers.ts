@@ -1,13 +1,13 @@
 /**
- * Timers for a process that may stall. After a pause (a stopped process, a long garbage collection) timers fire before
- * the packets that wait in the socket are read, and whoever acts on them declares others dead for its own absence.
- * A patient timer that notices that it is late lets the packets have their say first.
+ * Timers that tolerate process stalls. After a pause, such as a stopped process or a long garbage collection, timers
+ * fire before the packets queued in the socket are read, so the node would wrongly declare other members dead. A timer
+ * that fires late therefore waits briefly for those packets to be handled.
  */
 import type { Clock, Random, Timer } from '../../interfaces/index.ts';
 
-/** Later than this is no jitter any more, ms. */
+/** A timer that is later than this many ms indicates a stall rather than jitter. */
 const lateMs = 100;
-/** Time to read what waits in the socket and handle it, ms. */
+/** The time allowed for reading and handling queued packets, in ms. */
 const graceMs = 50;
 
 export function afterPatiently(clock: Clock, delayMs: number, callback: () => void): Timer {
@@ -19,7 +19,7 @@ export function afterPatiently(clock: Clock, delayMs: number, callback: () => vo
   return { cancel: () => timer.cancel() };
 }
 
-/** What a member does again and again, unless there is nobody to do it with: then no timer wakes the process. */
+/** Runs a periodic task. While the task is not needed, no timer is set, so an idle process is not woken. */
 export class Ticker {
   readonly #clock: Clock;
   readonly #random: Random;
@@ -33,7 +33,9 @@ export class Ticker {
     this.#work = work;
   }
 
-  /** Goes on from a random moment of the interval, so that members that began together do not tick in step. */
+  /**
+   * Starts or resumes at a random offset in the interval, so that members that started together do not tick together.
+   */
   wake(): void {
     if (this.#timer !== undefined || this.#isStopped) return;
     this.#timer = this.#clock.after(this.#random.next() * this.#work.intervalMs(), () => this.#fire());
@@ -47,16 +49,16 @@ export class Ticker {
   #fire(): void {
     this.#timer = undefined;
     if (!this.#work.isNeeded()) return;
-    // Armed first: the tick may stop it.
+    // The timer is set first because the tick may stop the ticker.
     this.#timer = this.#clock.after(this.#work.intervalMs(), () => this.#fire());
     this.#work.tick();
   }
 }
 
 export interface TickerWork {
-  /** Asked anew each time. */
+  /** Called before each interval. */
   readonly intervalMs: () => number;
-  /** Whether to go on; after a false the ticker rests until it is woken. */
+  /** If this returns false, the ticker pauses until `wake` is called. */
   readonly isNeeded: () => boolean;
   readonly tick: () => void;
 }

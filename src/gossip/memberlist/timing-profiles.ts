@@ -1,35 +1,35 @@
 /**
- * Timing for the three kinds of network memberlist knows. Every member of a pool should use the same profile: a
- * member's own suspicion time decides how long others have to speak up for themselves.
+ * memberlist's timing profiles for LAN, WAN and loopback networks. All members of a pool should use the same profile,
+ * because each member's suspicion timeout determines how long the others have to refute a suspicion.
  */
 export interface MemberlistProfile {
-  /** Bounds a whole stream exchange, connecting included, ms. */
+  /** The timeout of a whole stream exchange including the connect, in ms. */
   readonly streamTimeoutMs: number;
   /** One member is probed each interval, ms. */
   readonly probeIntervalMs: number;
-  /** Wait for the direct ack before others are asked to try, ms. */
+  /** The time to wait for a direct ack before indirect probes start, in ms. */
   readonly probeTimeoutMs: number;
-  /** Members asked to probe on our behalf. */
+  /** The number of members used for an indirect probe. */
   readonly indirectChecks: number;
-  /** A probe of a member that understands it also tries a stream. */
+  /** Whether a probe falls back to a TCP ping if the target supports it. */
   readonly streamPings: boolean;
   readonly suspicionMultiplier: number;
   readonly suspicionMaxMultiplier: number;
   readonly retransmitMultiplier: number;
   readonly gossipIntervalMs: number;
-  /** Members gossiped to each interval. */
+  /** The number of members that receive gossip in each interval. */
   readonly gossipNodes: number;
-  /** How long a dead member still gets gossip (it may be alive and wants to refute), and is remembered, ms. */
+  /** How long a dead member is kept and still receives gossip, in ms. It may be alive and need to refute its death. */
   readonly gossipToTheDeadMs: number;
   /** Base of the push/pull interval, ms; 0 turns it off. */
   readonly pushPullIntervalMs: number;
-  /** The health score stays below this. */
+  /** The exclusive upper bound of the health score. */
   readonly awarenessMax: number;
-  /** After so long a dead member's name may be taken from another address, ms; 0: never. */
+  /** The time after which a node at another address may take a dead member's name, in ms. 0 means never. */
   readonly deadNodeReclaimMs: number;
-  /** Statements waiting to be handled, per priority. */
+  /** The maximum number of queued incoming messages per priority. */
   readonly handoffQueueDepth: number;
-  /** Largest packet to send, bytes; fits one Ethernet frame. */
+  /** The maximum size of an outgoing packet, in bytes. It fits in one Ethernet frame. */
   readonly packetBytesMax: number;
   readonly compress: boolean;
 }

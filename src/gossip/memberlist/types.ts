@@ -1,6 +1,6 @@
 /**
- * What memberlist shows to the layer above (serf) and what it asks of it. memberlist knows who is there and carries
- * bytes; what the bytes mean, and what a member's meta says, is the delegate's business.
+ * The interfaces between memberlist and the layer above it, Serf. memberlist tracks membership and transports opaque
+ * bytes. The delegate interprets user messages and member metadata.
  */
 import type {
   Clock,
@@ -14,22 +14,22 @@ import type {
 import type { Keyring } from './keyring.ts';
 import type { MemberlistProfile } from './timing-profiles.ts';
 
-/** As in push/pull: suspect members still count as present. */
+/** The states used in push/pull. Suspect members still count as present. */
 export type MemberState = 'alive' | 'suspect' | 'dead' | 'left';
 
-/** A range of protocol versions a member understands, and the one it speaks. */
+/** The range of protocol versions that a member supports, and the version that it uses. */
 export interface VersionRange {
   readonly min: number;
   readonly max: number;
   readonly current: number;
 }
 
-/** One member as it stood at one moment; a change makes a new object. */
+/** An immutable snapshot of a member. Each change creates a new object. */
 export interface MemberlistMember {
   readonly name: string;
   /** IP address as text, IPv4-mapped forms shown as IPv4. */
   readonly address: string;
-  /** The same as it travels, 4 or 16 bytes. Peers compare these bytes: never normalise them. */
+  /** The wire form of the address, 4 or 16 bytes. Peers compare these bytes, so they must never be normalised. */
   readonly addressBytes: Uint8Array;
   readonly port: number;
   /** At most {@link metaBytesMax} bytes, opaque here. */
@@ -44,47 +44,47 @@ export interface MemberlistMember {
 export const metaBytesMax = 512;
 
 /**
- * The layer above. Every method is called inside one step of the core and returns at once; it may call back into
- * {@link Memberlist} except from `notifyMerge` and `notifyAlive`. All are optional.
+ * Hooks for the layer above. All methods are optional, are called synchronously and must not block. They may call back
+ * into {@link Memberlist}, except from `notifyMerge` and `notifyAlive`.
  */
 export interface MemberlistDelegate {
-  /** Meta of the local member, at most `limit` bytes; asked at start and by `updateNode`. */
+  /** Returns the local member's metadata, at most `limit` bytes. It is called by `start` and `updateNode`. */
   nodeMeta(limit: number): Uint8Array;
-  /** A user message arrived, by packet or by stream; the bytes follow its type byte and are the delegate's to keep. */
+  /** Receives a user message from a packet or stream, without its type byte. The delegate may keep the buffer. */
   notifyMessage(message: Uint8Array): void;
-  /**
-   * User messages for a packet that is being filled. Their lengths plus `overhead` each must not exceed `limit` together.
-   * None may be empty.
-   */
+  /** Returns non-empty user messages for an outgoing packet. Their lengths plus `overhead` each must fit in `limit`. */
   broadcasts(overhead: number, limit: number): readonly Uint8Array[];
   /** State for a push/pull exchange; empty when there is none. */
   localState(isJoin: boolean): Uint8Array;
   /** The peer's state of a push/pull exchange; not called when the peer sent none. */
   mergeRemoteState(state: Uint8Array, isJoin: boolean): void;
-  /** A member is there that was not, itself included. */
+  /** Called when a member joins or rejoins, including the local member. */
   notifyJoin(member: MemberlistMember): void;
-  /** A member died or left (`state` tells). */
+  /** Called when a member has died or left. Its `state` distinguishes the two. */
   notifyLeave(member: MemberlistMember): void;
-  /** A member changed its meta. */
+  /** Called when a member's metadata changes. */
   notifyUpdate(member: MemberlistMember): void;
-  /** Another node claims the name of a member at a different address; `existing` stays. */
+  /** Called when a node at a different address claims the name of a member. `existing` keeps the name. */
   notifyConflict(existing: MemberlistMember, other: MemberlistMember): void;
-  /** All members a joining peer knows, before any of them is merged. @returns why the merge is refused, or null. */
+  /** Validates the member list of a joining peer before it is merged. @returns The reason for rejecting it, or null. */
   notifyMerge(peers: readonly MemberlistMember[]): string | null;
-  /** A member about to be taken as alive. @returns why its message is ignored, or null. */
+  /** Validates a member before it is marked alive. @returns The reason for ignoring the message, or null. */
   notifyAlive(peer: MemberlistMember): string | null;
-  /** Rides on every ack; at most a few hundred bytes. */
+  /** Returns the payload that is attached to every ack, at most a few hundred bytes. */
   ackPayload(): Uint8Array;
-  /** A direct probe was answered. @param rttMs round trip time. @param payload the answer's `ackPayload`. */
+  /**
+   * Called when a direct probe is acknowledged. @param rttMs The round-trip time. @param payload The peer's
+   * `ackPayload`.
+   */
   notifyPingComplete(other: MemberlistMember, rttMs: number, payload: Uint8Array): void;
 }
 
 export interface MemberlistOptions {
   /** Unique in the pool, not empty. */
   readonly name: string;
-  /** Where to listen, packets and streams alike; port 0 takes a free one. */
+  /** The UDP and TCP listen address. Port 0 selects a free port. */
   readonly bind: Endpoint;
-  /** What peers are told; default: what it is bound to. Needed when bound to a wildcard address. */
+  /** The address advertised to peers. It defaults to the bind address and is required if that is a wildcard. */
   readonly advertise?: Endpoint;
   /** Timing; start from `lanProfile`, `wanProfile` or `localProfile`. */
   readonly profile: MemberlistProfile;
@@ -93,19 +93,19 @@ export interface MemberlistOptions {
   readonly delegate?: Partial<MemberlistDelegate>;
   /** Turns encryption on. */
   readonly keyring?: Keyring;
-  /** Refuse what is not encrypted (default true; meaningless without a keyring). */
+  /** Whether to reject unencrypted messages. The default is true. It has no effect without a keyring. */
   readonly verifyIncoming?: boolean;
-  /** Encrypt what is sent (default true; meaningless without a keyring). */
+  /** Whether to encrypt outgoing messages. The default is true. It has no effect without a keyring. */
   readonly verifyOutgoing?: boolean;
   /** Pool label of memberlist 0.3 and later, at most 255 bytes; default none, as Consul 1.8 has none. */
   readonly label?: string;
-  /** Networks members may be in, `10.0.0.0/8`; empty or missing allows all. */
+  /** The CIDR ranges that members must be in, such as `10.0.0.0/8`. An empty or missing list allows all addresses. */
   readonly allowedNetworks?: readonly string[];
   /** Looks up a host name for `join`; without it only IP addresses can be joined. */
   readonly resolve?: (host: string) => Promise<readonly string[]>;
   /**
-   * Alive members to begin with, as if gossip had told of them long ago. Large pools are simulated this way: thousands
-   * of members share these objects, and none spends its time telling what everyone knows.
+   * Members that are initially alive and are not broadcast. Simulations of large pools use this: thousands of nodes
+   * share these objects and skip the initial gossip.
    */
   readonly knownMembers?: readonly MemberlistMember[];
   readonly clock: Clock;
@@ -117,15 +117,15 @@ export interface MemberlistOptions {
 }
 
 export interface JoinResult {
-  /** Addresses that answered. */
+  /** The number of addresses that responded. */
   readonly joined: number;
-  /** One text for each that did not. */
+  /** One error message for each address that failed. */
   readonly errors: readonly string[];
 }
 
 export interface Memberlist {
   readonly name: string;
-  /** Where packets and streams arrive; valid after `start`. */
+  /** The bound UDP and TCP address. It is valid after `start`. */
   readonly local: Endpoint;
   /** The local member; valid after `start`. */
   readonly localMember: MemberlistMember;
@@ -133,40 +133,41 @@ export interface Memberlist {
   readonly keyring: Keyring | undefined;
   /** 0 (healthy) to awarenessMax − 1. */
   readonly healthScore: number;
-  /** Members alive or suspect, the local one included. */
+  /** The number of alive or suspect members, including the local member. */
   readonly numAlive: number;
-  /** All records, dead and left ones too: the n of the formulas. */
+  /** The number of records, including dead and left members. This is `n` in the scaling formulas. */
   readonly numRecords: number;
-  /** Statements waiting to be spread; a gauge of how busy the pool is. */
+  /** The number of membership messages in the broadcast queue, which indicates how busy the pool is. */
   readonly queuedBroadcasts: number;
 
-  /** Binds and begins. @throws Error when an address cannot be bound or the options make no sense. */
+  /** Binds the sockets and starts the node. @throws Error if binding fails or the options are invalid. */
   start(): Promise<void>;
   /**
-   * Exchanges state with every address given (`host`, `host:port`, `[v6]:port`, `name/host:port`), in turn. An answer
-   * does not mean admission: a peer that refuses the merge says nothing.
+   * Exchanges state with each address in order (`host`, `host:port`, `[v6]:port` or `name/host:port`). Success does not
+   * prove that this node was admitted, because a peer that rejects the merge does not report it.
    */
   join(addresses: readonly string[]): Promise<JoinResult>;
   /**
-   * Tells the pool that this member goes; keeps answering until `shutdown`.
-   * @param timeoutMs how long to wait for the message to be spread.
-   * @throws Error on timeout; the member counts as leaving all the same.
+   * Broadcasts that this member is leaving. The node keeps responding until `shutdown`.
+   * @param timeoutMs How long to wait for the broadcast to be transmitted.
+   * @throws Error on timeout. The member still counts as leaving.
    */
   leave(timeoutMs: number): Promise<void>;
-  /** Stops at once without a word (peers will see a failure unless `leave` went first). */
+  /** Stops immediately without notifying peers. They detect a failure unless `leave` was called first. */
   shutdown(): Promise<void>;
   /** Every record, the local one included, in no particular order. */
   members(): readonly MemberlistMember[];
   member(name: string): MemberlistMember | undefined;
-  /** Up to `count` different members in random order for which `accept` holds. */
+  /** Returns up to `count` distinct members that satisfy `accept`, in random order. */
   randomMembers(count: number, accept: (member: MemberlistMember) => boolean): readonly MemberlistMember[];
   /**
-   * Re-reads the delegate's meta and announces it under a new incarnation.
-   * @throws Error when it is too long, or was not spread within `timeoutMs` (it still is being spread).
+   * Reads the delegate's metadata again and broadcasts it with a new incarnation.
+   * @throws Error if the metadata is too long, or if the broadcast takes longer than `timeoutMs`. The broadcast
+   * continues after a timeout.
    */
   updateNode(timeoutMs: number): Promise<void>;
-  /** One user message by packet; may be lost. */
+  /** Sends a user message over UDP. It may be lost. */
   sendBestEffort(to: Endpoint, message: Uint8Array): void;
-  /** One user message by stream. @throws Error when the peer cannot be reached. */
+  /** Sends a user message over TCP. @throws Error if the peer is unreachable. */
   sendReliable(to: Endpoint, message: Uint8Array): Promise<void>;
 }

@@ -1,13 +1,13 @@
 import type { Clock, Timer } from '../../interfaces/index.ts';
 /**
- * Gathers events for listeners that act seldom: of a member only the last thing that happened to it counts, of a user
- * event only the newest. What was gathered goes out when nothing has come for a while, or when the first of them has
- * waited long enough. Purely local: the pool sees every message.
+ * Coalesces events for listeners that prefer batches. It keeps only the last event of each member and the newest user
+ * event of each name. A batch is delivered after a quiet period or when its first event has waited for the maximum
+ * time. Coalescing is local, so every message is still gossiped.
  */
 import type { Member } from '../../model/index.ts';
 import type { MemberEvent, MemberEventType, SerfEvent, UserEventMessage } from './events.ts';
 
-/** As the serf agent's: longest wait of the first event, and the quiet after which they all go out, ms. */
+/** The maximum delay of a batch and the quiet period that ends it early, in ms. They match the Serf agent's values. */
 export const coalesceQuantumMs = 3000;
 export const coalesceQuietMs = 1000;
 
@@ -15,7 +15,7 @@ export class EventCoalescer {
   readonly #clock: Clock;
   readonly #deliver: (event: SerfEvent) => void;
   readonly #members = new Map<string, { readonly type: MemberEventType; readonly member: Member }>();
-  /** What was last delivered of each member, to leave out what only flapped. */
+  /** The last event type delivered for each member, used to suppress flapping. */
   readonly #delivered = new Map<string, MemberEventType>();
   readonly #userEvents = new Map<string, UserEventMessage[]>();
   #quantum: Timer | undefined;
@@ -26,7 +26,7 @@ export class EventCoalescer {
     this.#deliver = deliver;
   }
 
-  /** Takes an event; queries and user events that must not wait go on at once. */
+  /** Adds an event. Queries and non-coalescable user events are delivered immediately. */
   push(event: SerfEvent): void {
     if (event.type === 'query' || (event.type === 'user' && !event.coalesce)) {
       this.#deliver(event);
@@ -39,7 +39,7 @@ export class EventCoalescer {
     this.#quiet = this.#clock.after(coalesceQuietMs, () => this.flush());
   }
 
-  /** Delivers what was gathered. */
+  /** Delivers the current batch. */
   flush(): void {
     this.#quantum?.cancel();
     this.#quiet?.cancel();
@@ -60,7 +60,7 @@ export class EventCoalescer {
     for (const event of userEvents) this.#deliver(event);
   }
 
-  /** Two events of one name and time are two events. */
+  /** Events with the same name and Lamport time are distinct, so all of them are kept. */
   #keepNewest(event: UserEventMessage): void {
     const kept = this.#userEvents.get(event.name);
     const newest = kept?.[0]?.lTime ?? 0;

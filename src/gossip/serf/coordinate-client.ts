@@ -1,31 +1,31 @@
 import type { Random } from '../../interfaces/index.ts';
 /**
- * Learns where this node stands in the network. Every probe's round trip time is a spring between two nodes; a node
- * gives way to each spring a little, in proportion to how unsure it is of its own place. A height stands for the way
- * through the node's own link, an adjustment for what the space cannot express, and a weak pull to the origin keeps all
- * nodes together from drifting away (Vivaldi).
+ * Estimates this node's network coordinate with the Vivaldi algorithm. Each measured round-trip time moves the
+ * coordinate toward or away from the peer, weighted by the node's own error estimate. The height models the node's
+ * access link, the adjustment corrects what Euclidean space cannot express, and a weak gravity toward the origin
+ * prevents the whole pool from drifting.
  */
 import { type Coordinate, coordinateDimensions, coordinateDistance, unmeasuredCoordinate } from '../../model/index.ts';
 
-/** Largest error; where everybody begins. */
+/** The maximum error, which is also the initial value. */
 const errorMax = unmeasuredCoordinate.Error;
-/** How far one observation moves the error (ce) and the place (cc). */
+/** How much one observation changes the error (Vivaldi's ce) and the position (cc). */
 const errorShare = 0.25;
 const forceShare = 0.25;
-/** Observations of which the adjustment is the mean. */
+/** The number of samples averaged for the adjustment. */
 const adjustmentWindow = 20;
-/** Seconds. */
+/** The minimum height, in seconds. */
 const heightMin = unmeasuredCoordinate.Height;
-/** Round trip times remembered per node; their median is used, so that one stray one does nothing. */
+/** The number of round-trip times kept per node. Their median filters out single outliers. */
 const latencyFilterSize = 3;
-/** Distance from the origin at which the pull is one second; the pull grows with the square. */
+/** The distance from the origin at which gravity is one second. Gravity grows quadratically with distance. */
 const gravityRho = 150;
-/** Seconds; shorter is nothing. */
+/** Values below this many seconds are treated as zero. */
 const zeroThreshold = 1e-6;
-/** Round trip times outside are refused, seconds. */
+/** Longer round-trip times are rejected. In seconds. */
 const roundTripSecondsMax = 10;
 
-/** Whether the coordinate is a point of our space. */
+/** Returns whether the coordinate is finite and has the expected number of dimensions. */
 export function isUsableCoordinate({ Vec, Error, Adjustment, Height }: Coordinate): boolean {
   return Vec.length === coordinateDimensions && [...Vec, Error, Adjustment, Height].every(Number.isFinite);
 }
@@ -46,14 +46,14 @@ export class CoordinateClient {
     return this.#coordinate;
   }
 
-  /** How often the coordinate came to nothing and began anew. */
+  /** The number of times that the coordinate became invalid and was reset. */
   get resets(): number {
     return this.#resets;
   }
 
   /**
-   * Takes one measurement of the way to `node`, which says that it stands at `other`.
-   * @returns what was wrong with it, or null.
+   * Applies one round-trip measurement to `node`, whose reported coordinate is `other`.
+   * @returns The reason for rejecting the measurement, or null.
    */
   update(node: string, other: Coordinate, roundTripSeconds: number): string | null {
     if (other.Vec.length !== coordinateDimensions) return 'the coordinate has a wrong number of dimensions';
@@ -72,7 +72,7 @@ export class CoordinateClient {
     return null;
   }
 
-  /** Forgets what was measured of a node that is gone. */
+  /** Discards the measurements of a removed node. */
   forget(node: string): void {
     this.#latencies.delete(node);
   }
@@ -107,7 +107,7 @@ export class CoordinateClient {
     this.#push(-((distance / gravityRho) ** 2), unmeasuredCoordinate, this.#coordinate);
   }
 
-  /** Moves `own` away from `other` by a force in seconds; a negative one draws it near. */
+  /** Moves `own` away from `other` by a force in seconds. A negative force moves it closer. */
   #push(force: number, other: Coordinate, own: Coordinate): void {
     const { unit, magnitude } = this.#direction(own.Vec, other.Vec);
     this.#coordinate = Object.freeze({
@@ -120,7 +120,7 @@ export class CoordinateClient {
     });
   }
 
-  /** From `b` to `a`; at random when they are at one place, with a magnitude of 0. */
+  /** Returns the unit vector from `b` to `a`. If they coincide, the direction is random and the magnitude is 0. */
   #direction(a: readonly number[], b: readonly number[]): { unit: readonly number[]; magnitude: number } {
     const difference = a.map((value, i) => value - b[i]!);
     const magnitude = length(difference);
@@ -142,7 +142,7 @@ function rawDistance(a: Coordinate, b: Coordinate): number {
   return length(a.Vec.map((value, i) => value - b.Vec[i]!)) + a.Height + b.Height;
 }
 
-/** The peers keep an estimate as a whole number of nanoseconds; so do we, or learning would differ. */
+/** Serf truncates distance estimates to whole nanoseconds. Doing the same keeps the results identical. */
 function wholeNanoseconds(seconds: number): number {
   return Math.trunc(seconds * 1e9) / 1e9;
 }

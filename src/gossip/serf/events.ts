@@ -1,4 +1,4 @@
-/** What a pool tells its user. */
+/** The events that a Serf pool delivers to the application. */
 import type { Member } from '../../model/index.ts';
 
 export type MemberEventType = 'member-join' | 'member-leave' | 'member-failed' | 'member-update' | 'member-reap';
@@ -13,11 +13,11 @@ export interface UserEventMessage {
   readonly name: string;
   readonly payload: Uint8Array;
   readonly lTime: number;
-  /** The sender asked that listeners see only the newest of the name. */
+  /** Whether the sender allows listeners to receive only the newest event with this name. */
   readonly coalesce: boolean;
 }
 
-/** A question of another member, or of this one. */
+/** A query received from any member, including the local one. */
 export interface QueryEvent {
   readonly type: 'query';
   readonly name: string;
@@ -25,18 +25,18 @@ export interface QueryEvent {
   readonly lTime: number;
   readonly id: number;
   readonly sourceNode: string;
-  /** Answers are worthless after this (monotonic ms). */
+  /** The deadline for a response, in monotonic ms. */
   readonly deadlineMs: number;
   /**
-   * Answers, once.
-   * @throws SerfError when it is too late, too long, or answered already.
+   * Sends the response.
+   * @throws SerfError if the deadline has passed, the payload is too large or a response was already sent.
    */
   respond(payload: Uint8Array): void;
 }
 
 export type SerfEvent = MemberEvent | UserEventMessage | QueryEvent;
 
-/** An operation of the pool that cannot be done; the message says why. */
+/** A failed Serf operation. */
 export class SerfError extends Error {
   constructor(message: string) {
     super(message);

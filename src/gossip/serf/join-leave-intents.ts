@@ -1,6 +1,6 @@
 /**
- * Who says that it joins or leaves: what other members say reaches the table and is told on, and this node says the
- * same of itself, or of a member that has failed for good.
+ * Handles Serf's join and leave intents. Received intents are applied to the member table and rebroadcast. This node
+ * broadcasts intents for itself and for failed members that are removed by force.
  */
 import { decodeShape } from '../../codec/index.ts';
 import type { Clock, Logger } from '../../interfaces/index.ts';
@@ -10,7 +10,10 @@ import { LamportClock, lamportNext } from './lamport-clock.ts';
 import type { Intent, MemberTable } from './member-table.ts';
 import { encodeMessage, joinIntent, leaveIntent, messageType } from './messages.ts';
 
-/** Members that a leaving one tells itself: all of a small pool, of a large one no more packets than a busy second has. */
+/**
+ * The maximum number of members that a leaving node notifies directly. It covers all of a small pool, and in a large
+ * pool it is no more packets than a busy second has.
+ */
 const goodbyesMax = 64;
 
 export class Intents {
@@ -28,7 +31,7 @@ export class Intents {
     readonly queue: BroadcastQueueOptions;
     readonly memberlist: Memberlist;
     readonly table: MemberTable;
-    /** How long to wait for a message of ours to be spread. */
+    /** How long to wait for a broadcast to be transmitted. */
     readonly broadcastTimeoutMs: number;
     readonly clock: Clock;
     readonly logger: Logger;
@@ -42,19 +45,19 @@ export class Intents {
     this.#logger = options.logger;
   }
 
-  /** Somebody joins. @throws MsgpackError */
+  /** Handles a join intent. @throws MsgpackError */
   takeJoin(message: Uint8Array): void {
     const { LTime, Node } = decodeShape(joinIntent, message.subarray(1));
     if (this.#take({ type: 'join', node: Node, lTime: LTime, prune: false })) this.queue.queue(message);
   }
 
-  /** Somebody leaves. @throws MsgpackError */
+  /** Handles a leave intent. @throws MsgpackError */
   takeLeave(message: Uint8Array): void {
     const { LTime, Node, Prune } = decodeShape(leaveIntent, message.subarray(1));
     if (this.#take({ type: 'leave', node: Node, lTime: LTime, prune: Prune })) this.queue.queue(message);
   }
 
-  /** What another member knows of all; it tells the others itself. */
+  /** Merges the intents from a push/pull. They are not rebroadcast, because the peer gossips them itself. */
   merge(statusTimes: Readonly<Record<string, number>>, leftMembers: readonly string[]): void {
     const left = new Set(leftMembers);
     for (const node of left) {
@@ -66,14 +69,14 @@ export class Intents {
     }
   }
 
-  /** This node is there. */
+  /** Broadcasts a join intent for this node. */
   sayJoined(): void {
     const lTime = this.lamport.take();
     this.#table.intent({ type: 'join', node: this.#self, lTime, prune: false });
     this.queue.queue(encodeMessage(messageType.join, joinIntent, { LTime: lTime, Node: this.#self }));
   }
 
-  /** A node leaves, this one or another. @throws SerfError when it was not spread in time. */
+  /** Broadcasts a leave intent for this or another node. @throws SerfError if the broadcast times out. */
   async sayLeave(node: string, prune: boolean): Promise<void> {
     const lTime = this.lamport.take();
     if (this.#table.intent({ type: 'leave', node, lTime, prune }) === 'refute') {
@@ -96,7 +99,7 @@ export class Intents {
     });
   }
 
-  /** @returns whether others are to be told. */
+  /** @returns Whether the intent should be rebroadcast. */
   #take(intent: Intent): boolean {
     this.lamport.witness(intent.lTime);
     const effect = this.#table.intent(intent);
@@ -107,7 +110,7 @@ export class Intents {
     return effect === 'spread';
   }
 
-  /** Gossip misses a member now and then (one in seventy in a pool of nine); who would mind is told at once as well. */
+  /** Also sends the intent directly, because gossip occasionally misses a member (1 in 70 in a pool of nine). */
   #tellDirectly(message: Uint8Array): void {
     const { name } = this.#memberlist.localMember;
     const others = this.#memberlist.randomMembers(

@@ -1,6 +1,6 @@
 /**
- * Rotation of the gossip keys. Each step is a question to every member, which changes its ring, writes it down, and
- * says how it went; a step has succeeded only when all members have, because one that lacks a key is cut off as soon as
+ * Rotates the gossip keys. Each step is a query to all members, which update their keyring, persist it and report the
+ * result. A step succeeds only if all members succeed, because a member that lacks a key is cut off as soon as the
  * others encrypt with it.
  */
 import { decodeGoBase64, decodeShape, MsgpackError, parseJsonFile } from '../../codec/index.ts';
@@ -18,57 +18,57 @@ const queryNames = {
 } as const;
 type KeyOperation = keyof typeof queryNames;
 
-/** How a step went over the whole pool. */
+/** The result of one key operation across the pool. */
 export interface KeyResult {
-  /** Members that were asked, this one included. */
+  /** The number of members queried, including the local one. */
   readonly numNodes: number;
   readonly numResponses: number;
   readonly numErrors: number;
-  /** What members had to say, by name. */
+  /** The messages that members returned, by member name. */
   readonly messages: ReadonlyMap<string, string>;
-  /** Of a list: how many members have each key (base64), and use it. */
+  /** For `list`: the number of members that have each base64 key, and that use it as their primary key. */
   readonly keys: ReadonlyMap<string, number>;
   readonly primaryKeys: ReadonlyMap<string, number>;
-  /** Why the step has failed, or null. */
+  /** The reason why the operation failed, or null. */
   readonly error: string | null;
 }
 
 export interface KeyOptions {
-  /** Copies of each answer by way of other members. */
+  /** The number of extra copies of each response that are relayed through other members. */
   readonly relayFactor?: number;
 }
 
-/** Asks. The keys are base64. */
+/** Sends key queries to the pool. Keys are base64-encoded. */
 export class KeyManager {
   readonly #ask: (name: string, payload: Uint8Array, parameters: QueryParameters) => QueryHandle;
   readonly #numNodes: () => number;
 
   constructor(options: {
     readonly ask: (name: string, payload: Uint8Array, parameters: QueryParameters) => QueryHandle;
-    /** Members alive or suspect. */
+    /** Returns the number of alive or suspect members. */
     readonly numNodes: () => number;
   }) {
     this.#ask = options.ask;
     this.#numNodes = options.numNodes;
   }
 
-  /** Lets every member read what is encrypted with the key. @throws Error when it is no base64. */
+  /** Adds the key to every member's keyring. @throws Error if it is not valid base64. */
   install(key: string, options?: KeyOptions): Promise<KeyResult> {
     return this.#run('install', decodeGoBase64(key), options);
   }
 
-  /** Lets every member encrypt with the key. @throws Error when it is no base64. */
+  /** Makes the key every member's primary key. @throws Error if it is not valid base64. */
   use(key: string, options?: KeyOptions): Promise<KeyResult> {
     return this.#run('use', decodeGoBase64(key), options);
   }
 
-  /** Lets every member forget the key. @throws Error when it is no base64. */
+  /** Removes the key from every member's keyring. @throws Error if it is not valid base64. */
   remove(key: string, options?: KeyOptions): Promise<KeyResult> {
     return this.#run('remove', decodeGoBase64(key), options);
   }
 
   list(options?: KeyOptions): Promise<KeyResult> {
-    // The peers send no key as an empty one.
+    // Serf encodes a missing key as an empty one.
     return this.#run('list', new Uint8Array(), options);
   }
 
@@ -120,12 +120,12 @@ function decodeKeyResponse(payload: Uint8Array): KeyResponse {
   }
 }
 
-/** Answers a question about keys; others are not its business. */
+/** Responds to a key query and ignores all other queries. */
 export async function answerKeyQuery(
   received: ReceivedQuery,
   dependencies: {
     readonly keyring: Keyring | undefined;
-    /** Writes the ring down. */
+    /** Persists the keyring. */
     readonly save: (keys: readonly Uint8Array[]) => Promise<void>;
     readonly logger: Logger;
   },
@@ -174,7 +174,7 @@ function decodeKeyRequest(payload: Uint8Array): Uint8Array {
   return decodeShape(keyRequest, payload.subarray(1)).Key ?? new Uint8Array();
 }
 
-/** As many keys as fit one packet. */
+/** Responds with as many keys as fit in one packet. */
 function respondWithKeys(received: ReceivedQuery, keyring: Keyring | undefined): void {
   if (keyring === undefined) {
     respond(received, { Message: 'Keyring is empty (encryption not enabled)' });
@@ -200,12 +200,12 @@ function toBase64(key: Uint8Array): string {
   return Buffer.from(key).toString('base64');
 }
 
-/** The text of a keyring file: a JSON list of base64 keys, the primary first. */
+/** Formats a keyring file: a JSON array of base64 keys with the primary key first. */
 export function formatKeyringFile(keys: readonly Uint8Array[]): string {
   return JSON.stringify(keys.map(toBase64), null, 2);
 }
 
-/** @throws Error when the text is no list of base64 keys. */
+/** @throws Error if the text is not a JSON array of base64 keys. */
 export function parseKeyringFile(text: string): readonly Uint8Array[] {
   let list: unknown;
   try {

@@ -1,11 +1,12 @@
 /**
- * A Lamport clock orders what happens in a pool without a common time: every message carries a number, and whoever
- * hears one counts on from there. serf keeps three of them, for intents, user events and queries.
+ * A Lamport clock, which orders events without synchronized time. Every message carries a counter, and receivers
+ * advance their clock past it. Serf keeps separate clocks for intents, user events and queries.
  */
 
 /**
- * Where counting ends. The field has 64 bits, numbers here are exact up to this; a pool that counts a message a
- * millisecond is here after 280,000 years, so who sends it is up to no good and must at least not break anything.
+ * The clock saturates here. The wire field has 64 bits, but JavaScript numbers are exact only up to this value. At one
+ * message per millisecond it takes 280,000 years to reach, so only a malicious peer sends it, and that must not break
+ * the node.
  */
 const lamportTimeMax = Number.MAX_SAFE_INTEGER;
 
@@ -22,14 +23,14 @@ export class LamportClock {
     return this.#time;
   }
 
-  /** Takes the current time and counts on. */
+  /** Returns the current time and increments the clock. */
   take(): number {
     const time = this.#time;
     this.#time = lamportNext(time);
     return time;
   }
 
-  /** Notes a time that somebody else has used. */
+  /** Advances the clock past a time received from another member. */
   witness(time: number): void {
     if (time >= this.#time) this.#time = lamportNext(time);
   }

@@ -1,9 +1,9 @@
 import type { Clock, Logger, Metrics } from '../../interfaces/index.ts';
 /**
- * What this node believes of every member, and since when. memberlist says who answers; the intents, each with a
- * Lamport time, say who means to be there: a member that stops answering after it said so has left, any other has
- * failed. A failed member is tried again for days, one that left is remembered for a day so that old messages do not
- * bring it back.
+ * Tracks the Serf status of every member. memberlist reports which members are reachable, and intents, ordered by
+ * Lamport time, report which members want to be in the pool. An unreachable member has left if it sent a leave intent
+ * and has failed otherwise. Failed members are retried for days. Members that left are kept for a day so that old
+ * messages do not add them again.
  */
 import { frozenList } from '../../lib/index.ts';
 import { type Member, type MemberStatus, memberStatus } from '../../model/index.ts';
@@ -11,33 +11,34 @@ import type { MemberlistMember } from '../memberlist/index.ts';
 import type { MemberEventType } from './events.ts';
 import { decodeTags } from './tags.ts';
 
-/** An intent about a node that is not yet known is kept so long, ms. */
+/** How long an intent for an unknown node is buffered, in ms. */
 const intentKeptMs = 5 * 60_000;
 /**
- * A leave takes seconds; who still answers after so long has been forced out by somebody, with a Lamport time that was
- * no news to it, and cannot contradict, ms. The peers show it as leaving for ever; only what this node shows differs.
+ * A member that is still reachable after being in the leaving state for this many ms is shown as alive again. A real
+ * leave takes seconds, so this member was force-removed with a Lamport time that it had already seen and cannot refute.
+ * Serf shows it as leaving forever. Only the local view differs.
  */
 const leavingMsMax = 60_000;
-/** Intents kept for unknown nodes; more are dropped, the next exchange of states brings them again. */
+/** The maximum number of buffered intents. Further intents are dropped and arrive again with the next push/pull. */
 const intentsMax = 4096;
-/** A member that is back so soon flaps; only counted, ms. */
+/** A failed member that rejoins within this many ms is counted in the flap metric. */
 const flapMs = 60_000;
 
 export interface Intent {
   readonly type: 'join' | 'leave';
   readonly node: string;
   readonly lTime: number;
-  /** Of a leave: forget the member altogether. */
+  /** For a leave intent: whether to remove the member from the table. */
   readonly prune: boolean;
 }
 
-/** What is to be done after an intent: tell others, contradict it, or nothing. */
+/** The action required after an intent: rebroadcast it, refute it or do nothing. */
 export type IntentEffect = 'spread' | 'refute' | 'none';
 
 interface Entry {
   member: Member;
   addressBytes: Uint8Array;
-  /** Of the last intent. */
+  /** The Lamport time of the last intent. */
   statusTime: number;
   /** When it began to leave, left or failed (monotonic ms). */
   goneAtMs: number;
@@ -64,7 +65,7 @@ export class MemberTable {
     readonly metrics: Metrics;
     /** Whether this node itself has begun to leave. */
     readonly isLeaving: () => boolean;
-    /** A pruned member that is still there gets so long to say goodbye, ms. */
+    /** The time that a pruned member that is still reachable gets to finish leaving, in ms. */
     readonly pruneDelayMs: number;
     readonly reconnectTimeoutMs: number;
     readonly tombstoneTimeoutMs: number;
@@ -81,7 +82,7 @@ export class MemberTable {
     this.#emit = options.emit;
   }
 
-  /** All members, whatever their state; the same array until one changes. */
+  /** All members in any state. The same array is returned until a member changes. */
   get members(): readonly Member[] {
     this.#list ??= frozenList([...this.#entries.values()].map(({ member }) => member));
     return this.#list;
@@ -95,7 +96,7 @@ export class MemberTable {
     return this.#entries.get(name)?.member;
   }
 
-  /** The address of a member as it travels. */
+  /** Returns the wire form of a member's address. */
   addressBytes(name: string): Uint8Array | undefined {
     return this.#entries.get(name)?.addressBytes;
   }
@@ -113,7 +114,7 @@ export class MemberTable {
     return new Map([...this.#entries].map(([name, { statusTime }]) => [name, statusTime]));
   }
 
-  /** memberlist sees a member that it did not. */
+  /** Handles memberlist's join notification. */
   joined(node: MemberlistMember): void {
     const known = this.#entries.get(node.name);
     if (known !== undefined) {
@@ -137,7 +138,7 @@ export class MemberTable {
     this.#tell('member-join', entry.member);
   }
 
-  /** memberlist misses a member. */
+  /** Handles memberlist's notification that a member is dead or has left. */
   gone(node: MemberlistMember): void {
     const entry = this.#entries.get(node.name);
     if (entry === undefined) return;
@@ -146,7 +147,7 @@ export class MemberTable {
     else if (Status === memberStatus.alive) this.#depart(entry, memberStatus.failed, 'member-failed');
   }
 
-  /** A member has other tags. */
+  /** Handles a change of a member's tags. */
   updated(node: MemberlistMember): void {
     const entry = this.#entries.get(node.name);
     if (entry === undefined) return;
@@ -155,7 +156,7 @@ export class MemberTable {
     this.#tell('member-update', entry.member);
   }
 
-  /** Somebody says that a node has joined or leaves; the Lamport time is witnessed already. */
+  /** Applies a join or leave intent. The caller has already witnessed its Lamport time. */
   intent(intent: Intent): IntentEffect {
     const entry = this.#entries.get(intent.node);
     if (entry === undefined) return this.#keep(intent) ? 'spread' : 'none';
@@ -166,7 +167,7 @@ export class MemberTable {
       if (Status === memberStatus.leaving) this.#setStatus(entry, memberStatus.alive);
       return 'spread';
     }
-    // An old intent of ours, from before a restart, or somebody forces us out: we are here.
+    // This is an old intent from before a restart, or a forced removal. The node is alive, so it refutes the intent.
     if (intent.node === this.#self && !this.#isLeaving()) return 'refute';
     entry.statusTime = intent.lTime;
     if (Status === memberStatus.alive) {
@@ -177,7 +178,7 @@ export class MemberTable {
     return 'spread';
   }
 
-  /** Forgets members that are gone for too long, and intents about nodes that never came. */
+  /** Removes members that failed or left too long ago, and expired intents for nodes that never joined. */
   reap(): void {
     const nowMs = this.#clock.monotonicMs();
     for (const entry of [...this.#entries.values()]) {
@@ -215,7 +216,7 @@ export class MemberTable {
     }
     this.#clock.after(this.#pruneDelayMs, () => {
       const { Name, Status } = entry.member;
-      // It may have said that it stays.
+      // The member may have refuted the intent in the meantime.
       const goes = Status === memberStatus.leaving || Status === memberStatus.left;
       if (goes && this.#entries.get(Name) === entry) this.#erase(entry);
     });
@@ -250,7 +251,7 @@ export class MemberTable {
   }
 }
 
-/** Words of the log and of the metrics, as the peers'. */
+/** Log and metric names, which match Serf's. */
 const eventWords: Readonly<
   Record<MemberEventType, { readonly word: string; readonly metric: string; readonly showsAddress: boolean }>
 > = {
@@ -261,7 +262,7 @@ const eventWords: Readonly<
   'member-reap': { word: 'EventMemberReap', metric: 'reap', showsAddress: false },
 };
 
-/** memberlist's record as serf shows it. */
+/** Converts a memberlist record to a Serf member. */
 export function toMember(node: MemberlistMember, Status: MemberStatus): Member {
   return Object.freeze({
     Name: node.name,

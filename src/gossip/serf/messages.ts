@@ -1,6 +1,6 @@
 /**
- * serf's messages: a type byte and a msgpack record, carried by memberlist as user messages or inside an exchange of
- * states. Field order here is that of the peers' declarations.
+ * Defines Serf's messages, each a type byte followed by a msgpack record. memberlist carries them as user messages or
+ * in push/pull state. The field order matches the Go structs.
  */
 import { encodeShape, MsgpackReader, type Shape, type ShapeOf, shapes } from '../../codec/index.ts';
 
@@ -17,7 +17,7 @@ export const messageType = {
   relay: 9,
 } as const;
 
-/** Refused beyond 2^53. */
+/** Values above 2^53 are rejected. */
 const lTime = shapes.uint;
 
 export const joinIntent = shapes.struct({ LTime: lTime, Node: shapes.str });
@@ -44,7 +44,7 @@ export const pushPull = shapes.struct({
 
 /** Flags of a query. */
 export const queryFlag = { ack: 1, noBroadcast: 2 } as const;
-/** Flag of a response: it only says that the query has arrived. */
+/** Marks a response as an acknowledgement of receipt only. */
 export const ackFlag = 1;
 
 export const query = shapes.struct({
@@ -62,7 +62,7 @@ export const query = shapes.struct({
 });
 export type QueryMessage = ShapeOf<typeof query>;
 
-/** First byte of a filter, and what follows. */
+/** The type byte of a query filter. The shapes of the filter bodies follow. */
 export const filterType = { nodes: 0, tag: 1 } as const;
 export const nodesFilter = shapes.fullList(shapes.str);
 export const tagFilter = shapes.struct({ Tag: shapes.str, Expr: shapes.str });
@@ -81,7 +81,7 @@ export const relayHeader = shapes.struct({
   DestName: shapes.str,
 });
 
-/** A member as the answer to a question about conflicting names. */
+/** A member record in the response to a name conflict query. */
 export const memberRecord = shapes.struct({
   Name: shapes.str,
   Addr: shapes.bytes,
@@ -95,7 +95,7 @@ export const memberRecord = shapes.struct({
   DelegateMax: shapes.uint8,
   DelegateCur: shapes.uint8,
 });
-/** nil stands for a member that is not known. */
+/** nil means that the member is unknown. */
 export const conflictResponse = shapes.nullable(memberRecord);
 
 export const keyRequest = shapes.struct({ Key: shapes.bytes });
@@ -107,12 +107,11 @@ export const keyResponse = shapes.struct({
 });
 export type KeyResponse = ShapeOf<typeof keyResponse>;
 
-/** A message: type byte and body. */
+/** Encodes a message with its type byte. */
 export function encodeMessage<In>(type: number, shape: Shape<unknown, In>, value: In): Uint8Array {
   return withType(type, encodeShape(shape, value));
 }
 
-/** Puts a type byte before bytes. */
 export function withType(type: number, body: Uint8Array): Uint8Array {
   const message = new Uint8Array(1 + body.length);
   message[0] = type;
@@ -120,7 +119,7 @@ export function withType(type: number, body: Uint8Array): Uint8Array {
   return message;
 }
 
-/** A message wrapped for a member that is to pass it on to `to`. */
+/** Wraps a message so that another member relays it to `to`. */
 export function encodeRelay(
   to: { readonly addressBytes: Uint8Array; readonly port: number; readonly name: string },
   message: Uint8Array,
@@ -132,7 +131,7 @@ export function encodeRelay(
   return Buffer.concat([head, message]);
 }
 
-/** The header of a relay and the message it wraps. @throws MsgpackError */
+/** Splits a relay message into its header and the wrapped message. @throws MsgpackError */
 export function decodeRelay(body: Uint8Array): {
   readonly header: ShapeOf<typeof relayHeader>;
   readonly message: Uint8Array;

@@ -1,6 +1,7 @@
 /**
- * Two nodes that claim one name cannot both stay. Each asks everybody else which of them they know; the one that the
- * majority does not know goes, at once and without a word, because a farewell would be taken for the other's.
+ * Resolves a conflict between two nodes that claim the same name. Each node asks the pool which address it has for that
+ * name. The node without a majority shuts down immediately. It sends no leave intent, because that would be attributed
+ * to the other node.
  */
 import { decodeShape, MsgpackError } from '../../codec/index.ts';
 import type { Logger } from '../../interfaces/index.ts';
@@ -10,7 +11,7 @@ import type { QueryHandle, QueryResponse, ReceivedQuery } from './queries.ts';
 
 export const conflictQuery = '_serf_conflict';
 
-/** Tells the asker what we know of a node; the node in question says nothing about itself. */
+/** Responds with the local record of the disputed node. The disputed node itself does not respond. */
 export function answerConflictQuery(received: ReceivedQuery, self: string, table: MemberTable): void {
   const name = Buffer.from(received.payload).toString('utf8');
   if (name === self) return;
@@ -19,7 +20,7 @@ export function answerConflictQuery(received: ReceivedQuery, self: string, table
   received.respond(encodeMessage(messageType.conflictResponse, conflictResponse, record));
 }
 
-/** Asks the pool about our name. @returns whether we keep it. */
+/** Queries the pool about the local node name. @returns Whether this node keeps the name. */
 export async function keepsName(options: {
   readonly self: string;
   readonly addressBytes: Uint8Array;

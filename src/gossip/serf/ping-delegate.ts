@@ -1,6 +1,6 @@
 /**
- * What pings tell about where members are: every ack brings its sender's coordinate, and how long it took measures the
- * way there.
+ * Derives network coordinates from pings. Each ack carries the sender's coordinate, and its round-trip time measures
+ * the distance.
  */
 import { MsgpackError } from '../../codec/index.ts';
 import type { Logger, Metrics, Random } from '../../interfaces/index.ts';
@@ -14,7 +14,7 @@ export class PingDelegate implements Pick<MemberlistDelegate, 'ackPayload' | 'no
   readonly #client: CoordinateClient;
   readonly #logger: Logger;
   readonly #metrics: Metrics;
-  /** Of other members, as they last said. */
+  /** The last reported coordinate of each other member. */
   readonly #others = new Map<string, Coordinate>();
 
   constructor(options: { readonly random: Random; readonly logger: Logger; readonly metrics: Metrics }) {
@@ -23,22 +23,22 @@ export class PingDelegate implements Pick<MemberlistDelegate, 'ackPayload' | 'no
     this.#metrics = options.metrics;
   }
 
-  /** Where this node stands. */
+  /** The local coordinate. */
   get coordinate(): Coordinate {
     return this.#client.coordinate;
   }
 
-  /** How often it came to nothing and began anew. */
+  /** The number of times that the coordinate became invalid and was reset. */
   get resets(): number {
     return this.#client.resets;
   }
 
-  /** Where another member stood when it was last pinged. */
+  /** Returns the coordinate that a member reported in its last ack. */
   coordinateOf(name: string): Coordinate | undefined {
     return this.#others.get(name);
   }
 
-  /** A member is gone for good. */
+  /** Discards the data of a reaped member. */
   forget(name: string): void {
     this.#client.forget(name);
     this.#others.delete(name);

@@ -1,4 +1,4 @@
-/** What rides on every ack: where the sender stands in the network. */
+/** Encodes the ack payload, which contains the sender's network coordinate. */
 import { decodeShape, encodeShape, shapes } from '../../codec/index.ts';
 import type { Coordinate } from '../../model/index.ts';
 import { SerfError } from './events.ts';
@@ -16,7 +16,7 @@ export function encodePing(own: Coordinate): Uint8Array {
   return withType(pingVersion, encodeShape(coordinate, own));
 }
 
-/** null when the sender keeps its place to itself. @throws SerfError, MsgpackError */
+/** Returns null if the sender has coordinates disabled. @throws SerfError, MsgpackError */
 export function decodePing(payload: Uint8Array): Coordinate | null {
   if (payload.length === 0) return null;
   if (payload[0] !== pingVersion) throw new SerfError(`unsupported ping version: ${payload[0]}`);

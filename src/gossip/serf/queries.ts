@@ -1,7 +1,7 @@
 /**
- * A query is a question to all members, or to those that a filter chooses. The question spreads as gossip; whoever is
- * meant answers straight to the asker, and, because a single packet may be lost, on request also by way of a few
- * others. Both sides forget the question when its time is over.
+ * Implements Serf queries. A query is gossiped to all members, and those that match its filters respond directly to the
+ * originator. Because a single packet may be lost, the originator can request that responses are also relayed through
+ * other members. Both sides discard the query at its deadline.
  */
 import { compileGoRegexp, decodeShape, encodeShape, GoRegexpError, MsgpackError } from '../../codec/index.ts';
 import type { Clock, Logger, Metrics, Random, Timer } from '../../interfaces/index.ts';
@@ -29,16 +29,16 @@ import {
 } from './messages.ts';
 import { RecentMessages } from './recent-messages.ts';
 
-/** Default time of a query: so many gossip intervals, and as many times more as the pool has digits. */
+/** The default query timeout is this many gossip intervals, multiplied by the number of digits in the pool size. */
 const timeoutMultiplier = 16;
-/** Questions of our own that wait for answers at a time. */
+/** The maximum number of local queries that may be open at once. */
 const openQueriesMax = 1024;
-/** Answers, and acks, that one question takes. */
+/** The maximum number of responses, and of acks, per query. */
 const answersMax = 65_536;
-/** Members relay since this version of memberlist's protocol. */
+/** The first memberlist protocol version whose members relay responses. */
 const relayProtocol = 5;
 const relayFactorMax = 255;
-/** Names of the questions that serf asks itself begin so; they are never delivered. */
+/** The name prefix of Serf's internal queries, which are never delivered to the application. */
 export const internalQueryPrefix = '_serf_';
 
 export interface QueryParameters {
@@ -46,11 +46,11 @@ export interface QueryParameters {
   readonly nodes?: readonly string[];
   /** Only nodes whose tags match these regular expressions (RE2, unanchored). */
   readonly tags?: Readonly<Record<string, string>>;
-  /** Whether members are to say that the question has arrived. */
+  /** Whether members should acknowledge receipt of the query. */
   readonly wantsAcks?: boolean;
-  /** Copies of each answer that go by way of other members, 0 to 255. */
+  /** The number of extra copies of each response that are relayed through other members, 0 to 255. */
   readonly relayFactor?: number;
-  /** Default: grows with the pool, 3.2 s in a small one. */
+  /** The default grows with the pool size and is 3.2 s in a small pool. */
   readonly timeoutMs?: number;
   readonly onAck?: (from: string) => void;
   readonly onResponse?: (response: QueryResponse) => void;
@@ -61,25 +61,25 @@ export interface QueryResponse {
   readonly payload: Uint8Array;
 }
 
-/** A question of ours on its way. */
+/** A query that this node has sent. */
 export interface QueryHandle {
   readonly id: number;
   readonly lTime: number;
-  /** Monotonic ms. */
+  /** The deadline for responses, in monotonic ms. */
   readonly deadlineMs: number;
-  /** Who has said that it arrived, in order; one each. */
+  /** The members that have acknowledged the query, in order of arrival and without duplicates. */
   readonly acks: readonly string[];
-  /** Answers in order; one of each member. */
+  /** The responses in order of arrival, at most one per member. */
   readonly responses: readonly QueryResponse[];
-  /** Resolves when the time is over, or with {@link close}. */
+  /** Resolves at the deadline or on {@link close}. */
   readonly finished: Promise<void>;
-  /** No further answers, please. */
+  /** Stops accepting responses. */
   close(): void;
 }
 
-/** A question of somebody that we may answer. */
+/** A query that this node may respond to. */
 export interface ReceivedQuery extends QueryEvent {
-  /** Whether an answer of this payload is short enough. */
+  /** Returns whether a response with this payload is within the size limit. */
   fits(payload: Uint8Array): boolean;
 }
 
@@ -99,7 +99,7 @@ export class Queries {
   readonly #responseBytesMax: number;
   readonly #deliver: (received: ReceivedQuery) => void;
   readonly #recent = new RecentMessages<number>((a, b) => a === b);
-  /** Ours, by Lamport time. */
+  /** The open local queries, by Lamport time. */
   readonly #open = new Map<number, OpenQuery>();
 
   constructor(options: {
@@ -133,18 +133,18 @@ export class Queries {
     this.#deliver = options.deliver;
   }
 
-  /** Questions of earlier Lamport times are not wanted. */
+  /** Ignores queries with an earlier Lamport time. */
   ignoreBefore(lTime: number): void {
     this.#recent.ignoreBefore(lTime);
   }
 
-  /** Time that a question gets by default, ms. */
+  /** The default query timeout, in ms. */
   get defaultTimeoutMs(): number {
     const digits = Math.ceil(Math.log10(this.#memberlist.numAlive + 1));
     return this.#gossipIntervalMs * timeoutMultiplier * digits;
   }
 
-  /** @throws SerfError when the question is too long, or too many wait. */
+  /** @throws SerfError if the query is too large or too many queries are open. */
   ask(name: string, payload: Uint8Array, parameters: QueryParameters = {}): QueryHandle {
     const { timeoutMs = this.defaultTimeoutMs, wantsAcks = false, relayFactor = 0 } = parameters;
     if (this.#open.size >= openQueriesMax) {
@@ -180,17 +180,17 @@ export class Queries {
     return open;
   }
 
-  /** A question has come; what is new is told on, unless the asker does not wish it. @throws MsgpackError */
+  /** Handles a query and rebroadcasts it if it is new, unless `noBroadcast` is set. @throws MsgpackError */
   take(message: Uint8Array): void {
     if (this.#take(decodeShape(query, message.subarray(1)))) this.queue.queue(message);
   }
 
-  /** An ack or an answer has come. @throws MsgpackError */
+  /** Handles an ack or a response. @throws MsgpackError */
   takeResponse(body: Uint8Array): void {
     this.#takeResponse(decodeShape(queryResponse, body));
   }
 
-  /** Somebody's answer that we are to pass on. @throws MsgpackError */
+  /** Forwards another member's response to its destination. @throws MsgpackError */
   takeRelay(body: Uint8Array): void {
     const { header, message } = decodeRelay(body);
     const to = toEndpoint(header.DestAddr.IP, header.DestAddr.Port);
@@ -202,7 +202,7 @@ export class Queries {
     for (const open of this.#open.values()) open.close();
   }
 
-  /** @returns whether others are to be told. */
+  /** @returns Whether the query should be rebroadcast. */
   #take(message: QueryMessage): boolean {
     const { LTime, ID, Flags, Filters, Name } = message;
     this.lamport.witness(LTime);
@@ -272,10 +272,11 @@ export class Queries {
     return encodeMessage(messageType.queryResponse, queryResponse, { LTime, ID, From: this.#self, Flags, Payload });
   }
 
-  /** To the asker, and by way of as many others as it wishes. */
+  /** Sends a response to the originator, both directly and through the requested number of relays. */
   #reply({ SourceNode, Addr, Port, RelayFactor }: QueryMessage, response: Uint8Array): void {
     if (SourceNode === this.#self) {
-      // Our own question: a packet to ourselves may not find its way through an address translation.
+      // A response to a local query is delivered in-process, because a packet to our own address may be lost behind
+      // NAT.
       this.#clock.after(0, () => this.takeResponse(response.subarray(1)));
       return;
     }
@@ -368,7 +369,7 @@ class OpenQuery implements QueryHandle {
   }
 }
 
-/** null when every node is meant: an empty filter would crash an old peer. */
+/** Returns null if the query targets all nodes, because an empty filter crashes old Serf versions. */
 function encodeFilters({ nodes = [], tags = {} }: QueryParameters): readonly Uint8Array[] | null {
   const filters = Object.entries(tags).map(([Tag, Expr]) =>
     withType(filterType.tag, encodeShape(tagFilter, { Tag, Expr })),

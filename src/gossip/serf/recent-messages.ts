@@ -1,12 +1,12 @@
 /**
- * Gossip brings every message several times, and exchanges of states bring old ones back. A ring of slots, one for each
- * of the last Lamport times, remembers what was taken, so that each message is delivered once; what is older than the
- * ring cannot be told from a repetition and is dropped.
+ * Deduplicates messages, which gossip delivers several times and push/pull replays. A ring buffer with one slot per
+ * recent Lamport time records the messages already seen. A message older than the buffer cannot be distinguished from a
+ * duplicate and is dropped.
  */
 
-/** Slots of the ring; the peers send the ring of events in every exchange of states, so all have the same. */
+/** The size of the ring buffer. Serf sends the event buffer in every push/pull, so all members use the same size. */
 export const recentTimes = 512;
-/** Messages of one Lamport time; more of them are dropped. Members that send at once choose the same time. */
+/** The maximum number of messages per Lamport time. Further ones are dropped. Concurrent senders pick the same time. */
 const messagesPerTimeMax = 256;
 
 export interface RecentSlot<T> {
@@ -24,20 +24,20 @@ export class RecentMessages<T> {
     this.#slots = Array.from({ length: recentTimes }, () => null);
   }
 
-  /** The ring as it travels. */
+  /** The ring buffer as it is sent in a push/pull. */
   get slots(): readonly (RecentSlot<T> | null)[] {
     return this.#slots;
   }
 
-  /** Messages of earlier times are not wanted; never goes back. */
+  /** Ignores messages with an earlier Lamport time. The threshold never decreases. */
   ignoreBefore(lTime: number): void {
     this.#timeMin = Math.max(this.#timeMin, lTime);
   }
 
   /**
-   * Takes a message.
-   * @param clockTime the Lamport clock after it has witnessed `lTime`.
-   * @returns whether it is new.
+   * Records a message.
+   * @param clockTime The Lamport clock after it has witnessed `lTime`.
+   * @returns Whether the message is new.
    */
   take(lTime: number, message: T, clockTime: number): boolean {
     if (lTime < this.#timeMin) return false;

@@ -1,6 +1,6 @@
 /**
- * A member of a pool: memberlist below finds out who answers and carries bytes; here the bytes get their meaning. This
- * file only puts the mechanisms together and decides what is told to whom; each mechanism has its own file.
+ * Assembles a Serf node on top of memberlist, which detects failures and transports messages. This file connects the
+ * components and dispatches messages and events to them.
  */
 import { decodeShape, MsgpackError } from '../../codec/index.ts';
 import {
@@ -39,16 +39,16 @@ import { replaySnapshot, Snapshot } from './snapshot.ts';
 import { encodeTags, type Tags } from './tags.ts';
 import { UserEvents } from './user-events.ts';
 
-/** Messages a queue holds between two looks at it. */
+/** The hard limit of a broadcast queue, which applies between the periodic queue checks. */
 const queueLengthMax = 32_768;
 
 export interface SerfOptions {
   /** Unique in the pool. */
   readonly nodeName: string;
   readonly tags: Tags;
-  /** Where to listen, packets and streams alike; port 0 takes a free one. */
+  /** The UDP and TCP listen address. Port 0 selects a free port. */
   readonly bind: Endpoint;
-  /** What peers are told; needed when bound to a wildcard address. */
+  /** The address advertised to peers. It is required if the bind address is a wildcard. */
   readonly advertise?: Endpoint;
   /** Timing of memberlist. */
   readonly profile: MemberlistProfile;
@@ -58,25 +58,28 @@ export interface SerfOptions {
   readonly keyring?: Keyring;
   readonly verifyIncoming?: boolean;
   readonly verifyOutgoing?: boolean;
-  /** Networks members may be in; empty or missing allows all. */
+  /** The CIDR ranges that members must be in. An empty or missing list allows all addresses. */
   readonly allowedNetworks?: readonly string[];
   /** Looks up a host name for `join`. */
   readonly resolve?: (host: string) => Promise<readonly string[]>;
-  /** Remembers the pool over a restart. */
+  /** Persists the known members across restarts. */
   readonly snapshotFile?: AppendFile;
-  /** Come back by the snapshot even after a leave. */
+  /** Whether to rejoin the members in the snapshot even after a graceful leave. */
   readonly rejoinAfterLeave?: boolean;
-  /** Why these members cannot be in our pool, or null. Asked for a joining list as a whole and for every newcomer. */
+  /**
+   * Returns the reason for rejecting these members, or null. It is called for the whole list of a join and for each new
+   * member.
+   */
   readonly mergeProblem?: (members: readonly Member[]) => string | null;
-  /** Writes the keyring down after a change. @throws Error which the asker of the change then sees. */
+  /** Persists the keyring after a change. @throws Error, which is reported to the originator of the change. */
   readonly saveKeyring?: (keys: readonly Uint8Array[]) => Promise<void>;
-  /** Whether this node measures, and says, where it stands; default true. */
+  /** Whether this node computes and publishes a network coordinate. The default is true. */
   readonly coordinates?: boolean;
-  /** Gather member events and those user events that allow it; default false. */
+  /** Whether to coalesce member events and coalescable user events. The default is false. */
   readonly coalesces?: boolean;
-  /** Called inside a step of the core; returns at once. */
+  /** Called synchronously and must not block. */
   readonly onEvent: (event: SerfEvent) => void;
-  /** The pool gave our name to another node; this one has shut itself down. */
+  /** Called after this node has lost a name conflict and shut itself down. */
   readonly onNameLost?: () => void;
   readonly clock: Clock;
   readonly random: Random;
@@ -90,51 +93,57 @@ export type SerfState = 'alive' | 'leaving' | 'left' | 'shutdown';
 
 export interface Serf {
   readonly state: SerfState;
-  /** Where it listens; valid after `start`. */
+  /** The bound address. It is valid after `start`. */
   readonly local: Endpoint;
   readonly localMember: Member;
   readonly keys: KeyManager;
-  /** Where this node stands, or null when it does not measure. */
+  /** The local network coordinate, or null if coordinates are disabled. */
   readonly coordinate: Coordinate | null;
-  /** Text numbers for `info`, by the peers' names. */
+  /** Statistics for the `info` command, formatted as strings and named as in Serf. */
   readonly stats: Readonly<Record<string, string>>;
 
-  /** Binds and begins; goes back to the pool that a snapshot knows, in the background. @throws Error as memberlist. */
+  /**
+   * Starts the node and rejoins the members in the snapshot in the background. @throws Error if memberlist fails to
+   * start.
+   */
   start(): Promise<void>;
   /**
-   * Enters the pool that some addresses belong to (`host`, `host:port`, `[v6]:port`, `name/host:port`).
-   * @param ignoreOldEvents do not deliver what happened before.
-   * @throws SerfError after leave or shutdown.
+   * Joins the pool through the given addresses (`host`, `host:port`, `[v6]:port` or `name/host:port`).
+   * @param ignoreOldEvents Whether to skip user events from before the join.
+   * @throws SerfError after a leave or shutdown.
    */
   join(addresses: readonly string[], ignoreOldEvents: boolean): Promise<JoinResult>;
   /**
-   * Says goodbye and waits until the pool knows; a later `shutdown` is not seen as a failure.
-   * @throws SerfError when it is leaving already or shut down.
+   * Leaves gracefully and waits for the intent to propagate, so that a later `shutdown` is not seen as a failure.
+   * @throws SerfError if the node is already leaving or is shut down.
    */
   leave(): Promise<void>;
-  /** Stops at once; without `leave` the others see a failure. */
+  /** Stops immediately. Without a prior `leave`, the other members detect a failure. */
   shutdown(): Promise<void>;
-  /** All members, whatever their state; the same array until one changes. */
+  /** Returns all members in any state. The same array is returned until a member changes. */
   members(): readonly Member[];
   member(name: string): Member | undefined;
-  /** Members alive or suspect, this one included. */
+  /** The number of alive or suspect members, including the local one. */
   readonly numAlive: number;
-  /** @throws SerfError when they are too long; Error when they were not spread in time (they still are). */
+  /**
+   * @throws SerfError if the tags are too large.
+   * @throws Error if the broadcast times out. It continues after the timeout.
+   */
   setTags(tags: Tags): Promise<void>;
-  /** @throws SerfError when it is too long. */
+  /** @throws SerfError if the event is too large. */
   userEvent(name: string, payload: Uint8Array, coalesce: boolean): void;
-  /** @throws SerfError when it is too long, or too many wait for answers. */
+  /** @throws SerfError if the query is too large or too many queries are open. */
   query(name: string, payload: Uint8Array, parameters?: QueryParameters): QueryHandle;
   /**
-   * Declares a failed member gone for good. A member that is alive contradicts.
-   * @throws SerfError when the message was not spread in time (it still is).
+   * Marks a failed member as left. A member that is alive refutes this.
+   * @throws SerfError if the broadcast times out. It continues after the timeout.
    */
   removeFailedNode(name: string, options?: { readonly prune?: boolean }): Promise<void>;
-  /** Where a member, or this node, stood when it was last measured. */
+  /** Returns the last known coordinate of a member, which may be the local one. */
   cachedCoordinate(name: string): Coordinate | undefined;
 }
 
-/** Makes a member; nothing happens before `start`. @throws SerfError when the tags do not fit. */
+/** Creates a node, which is inactive until `start`. @throws SerfError if the tags are too large. */
 export function createSerf(options: SerfOptions): Serf {
   return new SerfMember(options);
 }
@@ -152,7 +161,7 @@ class SerfMember implements Serf {
   readonly #queries: Queries;
   readonly #intents: Intents;
   readonly #userEvents: UserEvents;
-  /** undefined when this node does not measure. */
+  /** Undefined if coordinates are disabled. */
   readonly #pings: PingDelegate | undefined;
   readonly #deliver: (event: SerfEvent) => void;
   readonly #timers = new Map<string, Timer>();
@@ -160,10 +169,10 @@ class SerfMember implements Serf {
   #tags: Tags;
   #meta: Uint8Array;
   #state: SerfState = 'alive';
-  /** A join that ignores old events is under way. */
+  /** Whether a join that ignores old events is in progress. */
   #ignoresOldEvents = false;
   #isResolvingName = false;
-  /** Joins one after another: what is ignored is a matter of each. */
+  /** Serializes joins, because each join has its own `ignoreOldEvents` setting. */
   #joining: Promise<unknown> = Promise.resolve();
 
   constructor(options: SerfOptions) {
@@ -328,21 +337,22 @@ class SerfMember implements Serf {
     } catch (error) {
       this.#logger.warn('serf: timeout while waiting for graceful leave', { error });
     }
-    // Sent is not heard: whoever learnt of the end before the goodbye would hold us for failed.
+    // Wait for the intent to propagate. A member that received memberlist's dead message first would mark this node as
+    // failed.
     if (this.#table.hasOthersAlive) await sleep(this.#clock, this.#spreadMs);
     try {
       await this.#memberlist.leave(broadcastTimeoutMs);
     } catch (error) {
       this.#logger.warn('serf: timeout waiting for leave broadcast', { error });
     }
-    // Others may be asked about us before they have heard; they shall find us answering. Alone there is nobody to wait for.
+    // Keep responding to probes from members that have not received the leave yet. A node without peers need not wait.
     if (hadOthers) await sleep(this.#clock, leavePropagateDelayMs);
     if (this.#state === 'leaving') this.#state = 'left';
   }
 
   async shutdown(): Promise<void> {
     if (this.#state === 'shutdown') return;
-    // Whoever ends it has said so, and the others find out.
+    // This is logged only at debug level: the caller reports the shutdown, and the other members detect it.
     if (this.#state !== 'left') this.#logger.debug('serf: Shutdown without a Leave');
     this.#state = 'shutdown';
     for (const timer of this.#timers.values()) timer.cancel();
@@ -385,7 +395,7 @@ class SerfMember implements Serf {
     return this.#pings?.coordinateOf(name);
   }
 
-  // What memberlist asks and tells.
+  // The memberlist delegate
 
   #delegate(): Partial<MemberlistDelegate> {
     const { mergeProblem } = this.#options;
@@ -488,7 +498,7 @@ class SerfMember implements Serf {
       this.#logger.error('serf: Failed to decode remote state', { error });
       return;
     }
-    // A peer's clock shows the time that it has not used yet.
+    // A peer sends the next time that it will use, so the last used time is one less.
     this.#intents.lamport.witness(remote.LTime - 1);
     this.#userEvents.lamport.witness(remote.EventLTime - 1);
     this.#queries.lamport.witness(remote.QueryLTime - 1);
@@ -535,7 +545,7 @@ class SerfMember implements Serf {
     }
   }
 
-  // What happens to members, events and queries.
+  // Member events and queries
 
   #onMember(type: MemberEventType, member: Member): void {
     if (type === 'member-join') this.#snapshot?.memberAlive(member.Name, hostPort(member.Addr, member.Port));
@@ -565,14 +575,17 @@ class SerfMember implements Serf {
     }
   }
 
-  /** Time in which gossip reaches everybody: as many rounds as doubling takes, which it outruns (three are told a round). */
+  /**
+   * The time for gossip to reach all members: log2(n) rounds. This is conservative, because each round has a fan-out of
+   * three.
+   */
   get #spreadMs(): number {
     return this.#options.profile.gossipIntervalMs * Math.ceil(Math.log2(this.#memberlist.numAlive + 1));
   }
 
-  // What happens by itself.
+  // Background tasks
 
-  /** @returns members that the snapshot knows. */
+  /** @returns The members recorded in the snapshot. */
   async #openSnapshot(): Promise<ReadonlyMap<string, string>> {
     const { snapshotFile: file, rejoinAfterLeave = false } = this.#options;
     if (file === undefined) return new Map();
@@ -594,7 +607,7 @@ class SerfMember implements Serf {
     return state.alive;
   }
 
-  /** Goes back by the first member of old that answers. */
+  /** Tries the previously known members in random order until one join succeeds. */
   async #rejoin(previous: ReadonlyMap<string, string>): Promise<void> {
     const { nodeName } = this.#options;
     const candidates = [...previous].filter(([name]) => name !== nodeName);
@@ -605,7 +618,8 @@ class SerfMember implements Serf {
       this.#logger.info(`serf: Attempting re-join to previously known node: ${name}: ${address}`);
       const { joined } = await this.#joinNext(() => this.#memberlist.join([`${name}/${address}`]));
       if (joined > 0) {
-        // The peers do not say so. A member that has only heard of our leave then shows us as leaving, and as left once we fail.
+        // Serf sends no join intent here. Without one, a member that received only our earlier leave intent shows this
+        // node as leaving, and as left once it fails.
         if (this.#state === 'alive') this.#intents.sayJoined();
         this.#logger.info(`serf: Re-joined to previously known node: ${name}: ${address}`);
         return;
@@ -616,7 +630,7 @@ class SerfMember implements Serf {
     }
   }
 
-  /** Tries a failed member now and then, the more often the more have failed. */
+  /** Tries to reconnect to a random failed member, with a probability that grows with the share of failed members. */
   async #reconnect(): Promise<void> {
     const failed = this.#table.withStatus(memberStatus.failed);
     if (failed.length === 0 || this.#state !== 'alive') return;

@@ -1,39 +1,39 @@
-/** Limits and times of a pool; all members should have the same. */
+/** The limits and timeouts of a Serf pool. All members should use the same values. */
 import type { VersionRange } from '../memberlist/index.ts';
 
 const hourMs = 3_600_000;
 
 export interface SerfSettings {
-  /** Versions of serf's own protocol that are announced. */
+  /** The advertised Serf protocol versions. */
   readonly delegateVersions: VersionRange;
-  /** A failed member is tried again, and remembered, for so long, ms. */
+  /** How long a failed member is kept and retried, in ms. */
   readonly reconnectTimeoutMs: number;
-  /** A member that left is remembered for so long, ms. */
+  /** How long a member that left is kept, in ms. */
   readonly tombstoneTimeoutMs: number;
-  /** Between two attempts to reach a failed member, ms. */
+  /** The interval between attempts to reach a failed member, in ms. */
   readonly reconnectIntervalMs: number;
   readonly reapIntervalMs: number;
-  /** How long to wait for a message of ours to be spread, ms. */
+  /** How long to wait for a broadcast to be transmitted, in ms. */
   readonly broadcastTimeoutMs: number;
-  /** How long a leaving member still answers, so that all can hear of it first, ms. */
+  /** How long a leaving member keeps responding while its leave propagates, in ms. */
   readonly leavePropagateDelayMs: number;
-  /** Between two looks at the queues, ms. */
+  /** The interval between queue depth checks, in ms. */
   readonly queueCheckIntervalMs: number;
-  /** A queue longer than this is warned of. */
+  /** The queue depth at which a warning is logged. */
   readonly queueDepthWarning: number;
-  /** A queue is cut to this, unless {@link queueDepthMin} is set. */
+  /** The depth that a queue is pruned to, unless {@link queueDepthMin} is set. */
   readonly queueDepthMax: number;
-  /** When above 0: a queue is cut to twice the number of members, but not below this. */
+  /** If positive, a queue is pruned to twice the number of members, but not below this value. */
   readonly queueDepthMin: number;
-  /** Name and payload of a user event together, and the whole message, bytes. */
+  /** The size limit in bytes, applied both to name plus payload and to the encoded message. */
   readonly userEventBytesMax: number;
   readonly queryBytesMax: number;
   readonly queryResponseBytesMax: number;
-  /** Whether two nodes with one name ask the others which of them is to go. */
+  /** Whether two nodes with the same name query the pool to decide which one shuts down. */
   readonly resolvesNameConflicts: boolean;
 }
 
-/** As the serf agent. */
+/** The defaults of the Serf agent. */
 export const serfSettings: SerfSettings = {
   delegateVersions: { min: 2, max: 5, current: 5 },
   reconnectTimeoutMs: 24 * hourMs,
@@ -52,7 +52,7 @@ export const serfSettings: SerfSettings = {
   resolvesNameConflicts: true,
 };
 
-/** As a Consul agent of version 1.8, LAN and WAN alike. */
+/** The defaults of Consul 1.8, for both the LAN and the WAN pool. */
 export const consulSettings: SerfSettings = {
   ...serfSettings,
   delegateVersions: { min: 2, max: 5, current: 4 },

@@ -1,20 +1,20 @@
 /**
- * The snapshot file lets a member that was restarted find the pool again, and keeps it from taking old events for new
- * ones. It is a journal of text lines: who is alive where, and the last Lamport times; when it has grown much larger
- * than what it says, it is written anew. A `leave` line means that the node went on purpose: it comes back as a
- * stranger, unless told otherwise.
+ * Maintains Serf's snapshot file, which lets a restarted member rejoin the pool and ignore old events. The file is an
+ * append-only text log of alive members, their addresses and the last Lamport times. It is compacted when it grows much
+ * larger than its live content. A `leave` line records a graceful leave, after which the node does not rejoin unless
+ * `rejoinAfterLeave` is set.
  */
 import type { AppendFile, Clock, Logger, Timer } from '../../interfaces/index.ts';
 
-/** How often the member clock is looked at, ms. */
+/** The interval at which the member clock is recorded, in ms. */
 const clockIntervalMs = 500;
-/** The file is written anew when it is larger than both: a fixed size, and so many bytes per member alive. */
+/** The file is compacted when it exceeds both a fixed size and a size per alive member. */
 const compactBytesMin = 128 * 1024;
 const compactBytesPerMember = 256;
 
-/** What a snapshot file says. */
+/** The state recorded in a snapshot file. */
 export interface SnapshotState {
-  /** Address `ip:port` by name, in the order of their last sign of life. */
+  /** The `ip:port` address of each member by name, ordered by its latest `alive` line. */
   readonly alive: ReadonlyMap<string, string>;
   /** Last Lamport time seen of each kind; 0 = none. */
   readonly memberTime: number;
@@ -22,11 +22,11 @@ export interface SnapshotState {
   readonly queryTime: number;
 }
 
-/** Reads a snapshot; lines it does not know, or cut by a crash, are passed over. */
+/** Parses a snapshot. Unknown lines and lines truncated by a crash are skipped. */
 export function replaySnapshot(text: string, options: { readonly rejoinAfterLeave: boolean }): SnapshotState {
   const alive = new Map<string, string>();
   const times = { clock: 0, 'event-clock': 0, 'query-clock': 0 };
-  // A last line without an end was being written when the process died.
+  // A last line without a newline was being written when the process died.
   for (const line of text.slice(0, text.lastIndexOf('\n') + 1).split('\n')) {
     const [, key = '', value = ''] = /^([a-z-]+)(?:: (.*))?$/.exec(line) ?? [];
     switch (key) {
@@ -66,12 +66,12 @@ export class Snapshot {
   #memberTime: number;
   #eventTime: number;
   #queryTime: number;
-  /** UTF-16 units written since the file was new; bytes near enough. */
+  /** The file size in UTF-16 code units, which approximates bytes. */
   #size: number;
   #leaving = false;
   #timer: Timer | undefined;
 
-  /** @param options.text what the file holds. */
+  /** @param options.text The current content of the file. */
   constructor(options: {
     readonly file: AppendFile;
     readonly text: string;
@@ -102,7 +102,10 @@ export class Snapshot {
     });
   }
 
-  /** A member is alive at `address` (`ip:port`). A name that would break the line is left out: it cannot be rejoined. */
+  /**
+   * Records a member as alive at `address` (`ip:port`). A name that contains a newline is skipped and cannot be
+   * rejoined.
+   */
   memberAlive(name: string, address: string): void {
     if (this.#leaving || name.includes('\n')) return;
     this.#alive.set(name, address);
@@ -128,7 +131,7 @@ export class Snapshot {
     this.#append(`query-clock: ${time}\n`);
   }
 
-  /** This node leaves the pool for good. */
+  /** Records a graceful leave of this node. */
   async leave(): Promise<void> {
     this.#leaving = true;
     if (!this.#rejoinAfterLeave) this.#alive.clear();
@@ -162,7 +165,7 @@ export class Snapshot {
       `event-clock: ${this.#eventTime}\n`,
       `query-clock: ${this.#queryTime}\n`,
     );
-    // Not with rejoin-after-leave: there the line changes nothing.
+    // The line has no effect with `rejoinAfterLeave`, so it is omitted in that case.
     if (this.#leaving && !this.#rejoinAfterLeave) lines.push('leave\n');
     const text = lines.join('');
     this.#size = text.length;

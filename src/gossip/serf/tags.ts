@@ -1,6 +1,6 @@
 /**
- * Tags tell what a member is for. They travel as memberlist's meta: one byte that no text begins with, and a msgpack
- * map; members of an older age send their role as bare text.
+ * Encodes Serf tags as memberlist metadata: a marker byte that cannot start a text, followed by a msgpack map. Old Serf
+ * versions send only their role, as plain text.
  */
 import { decodeShape, encodeShape, MsgpackError, shapes } from '../../codec/index.ts';
 import { metaBytesMax } from '../memberlist/index.ts';
@@ -11,7 +11,7 @@ export type Tags = Readonly<Record<string, string>>;
 const mark = 0xff;
 const tagMap = shapes.fullMap(shapes.str);
 
-/** @throws SerfError when they do not fit. */
+/** @throws SerfError if the tags exceed the metadata limit. */
 export function encodeTags(tags: Tags): Uint8Array {
   const body = encodeShape(tagMap, tags);
   const bytes = Buffer.concat([Uint8Array.of(mark), body]);
@@ -21,7 +21,7 @@ export function encodeTags(tags: Tags): Uint8Array {
   return bytes;
 }
 
-/** What cannot be read is no tags, as with the peers. */
+/** Decodes tags. As in Serf, malformed metadata yields no tags. */
 export function decodeTags(meta: Uint8Array): Tags {
   if (meta[0] !== mark) return Object.freeze({ role: Buffer.from(meta).toString('utf8') });
   try {

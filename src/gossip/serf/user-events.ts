@@ -1,6 +1,4 @@
-/**
- * User events: news that anybody may spread, each delivered once at every member.
- */
+/** Implements Serf's user events, which any member can broadcast and every member delivers once. */
 import { decodeShape, type ShapeOf } from '../../codec/index.ts';
 import type { Metrics } from '../../interfaces/index.ts';
 import { BroadcastQueue, type BroadcastQueueOptions } from '../memberlist/index.ts';
@@ -9,7 +7,7 @@ import { LamportClock } from './lamport-clock.ts';
 import { encodeMessage, messageType, type pushPull, userEvent } from './messages.ts';
 import { RecentMessages } from './recent-messages.ts';
 
-/** No setting allows a longer user event, bytes: it has to fit a packet. */
+/** The hard size limit of a user event in bytes, regardless of settings. An event must fit in a packet. */
 const bytesHardMax = 9 * 1024;
 
 interface UserEvent {
@@ -17,7 +15,7 @@ interface UserEvent {
   readonly Payload: Uint8Array | null;
 }
 
-/** The events of the last Lamport times as members exchange them. */
+/** The recent events as they are sent in a push/pull. */
 type ExchangedEvents = ShapeOf<typeof pushPull>['Events'];
 
 export class UserEvents {
@@ -30,7 +28,7 @@ export class UserEvents {
 
   constructor(options: {
     readonly queue: BroadcastQueueOptions;
-    /** Name and payload together, and the whole message. */
+    /** The size limit, applied both to name plus payload and to the encoded message. */
     readonly bytesMax: number;
     readonly metrics: Metrics;
     readonly deliver: (event: UserEventMessage) => void;
@@ -41,7 +39,7 @@ export class UserEvents {
     this.#deliver = options.deliver;
   }
 
-  /** Tells everybody, this node included. @throws SerfError when it is too long. */
+  /** Broadcasts an event and delivers it locally. @throws SerfError if it is too large. */
   fire(name: string, payload: Uint8Array, coalesce: boolean): void {
     this.#checkLength(Buffer.byteLength(name) + payload.length, 'before');
     const Payload = payload.length === 0 ? null : payload;
@@ -53,29 +51,29 @@ export class UserEvents {
     this.queue.queue(message);
   }
 
-  /** An event has come; what is new is told on. @throws MsgpackError */
+  /** Handles a received event and rebroadcasts it if it is new. @throws MsgpackError */
   take(message: Uint8Array): void {
     if (this.#take(decodeShape(userEvent, message.subarray(1)))) this.queue.queue(message);
   }
 
-  /** Events of earlier Lamport times are not wanted. */
+  /** Ignores events with an earlier Lamport time. */
   ignoreBefore(lTime: number): void {
     this.#recent.ignoreBefore(lTime);
   }
 
-  /** What another member has heard lately; it tells the others itself. */
+  /** Merges the recent events from a push/pull. They are not rebroadcast, because the peer gossips them itself. */
   merge(events: ExchangedEvents): void {
     for (const slot of events) {
       for (const { Name, Payload } of slot?.Events ?? []) this.#take({ LTime: slot!.LTime, Name, Payload, CC: false });
     }
   }
 
-  /** What this node has heard lately. */
+  /** The recent events to send in a push/pull. */
   get exchanged(): ExchangedEvents {
     return this.#recent.slots.map((slot) => (slot === null ? null : { LTime: slot.lTime, Events: slot.messages }));
   }
 
-  /** @returns whether it is new. */
+  /** @returns Whether the event is new. */
   #take(event: UserEvent & { readonly LTime: number; readonly CC: boolean }): boolean {
     const { LTime, Name, Payload, CC } = event;
     this.lamport.witness(LTime);

@@ -1,13 +1,13 @@
 /**
- * Addresses travel as 4 or 16 bytes and are compared byte by byte. Text is for sockets and people only, and an
- * IPv4-mapped address becomes IPv4 there, because that is what can be dialled everywhere.
+ * Converts and parses member addresses. On the wire, an address is 4 or 16 bytes and is compared bytewise. The text
+ * form is used only for sockets and display. It shows IPv4-mapped addresses as IPv4, which every host can dial.
  */
 import { type Cidr, cidrContains, formatIp, parseCidr, parseIp } from '../../../config/index.ts';
 import type { Endpoint } from '../../../interfaces/index.ts';
 
 const mappedPrefix = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
 
-/** 4 or 16 bytes; undefined when the text is no IP address. */
+/** Returns the 4 or 16 bytes of an IP address, or undefined if the text is invalid. */
 export function addressBytesOf(text: string): Uint8Array | undefined {
   const ip = parseIp(text);
   if (ip === undefined) return undefined;
@@ -20,7 +20,7 @@ export function addressBytesOf(text: string): Uint8Array | undefined {
   return bytes;
 }
 
-/** The text of 4 or 16 bytes. */
+/** Formats a 4- or 16-byte address. */
 export function addressTextOf(bytes: Uint8Array): string {
   if (bytes.length === 4) return bytes.join('.');
   if (mappedPrefix.every((byte, at) => bytes[at] === byte)) return bytes.subarray(12).join('.');
@@ -41,8 +41,8 @@ export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
 }
 
 /**
- * A test for addresses inside one of `networks`; an empty list lets all pass.
- * @throws Error when one is no `address/bits`.
+ * Returns a predicate that accepts the addresses inside `networks`. An empty list accepts all addresses.
+ * @throws Error if a network is not in CIDR notation.
  */
 export function networkFilter(networks: readonly string[]): (address: string) => boolean {
   if (networks.length === 0) return () => true;
@@ -58,7 +58,7 @@ export function networkFilter(networks: readonly string[]): (address: string) =>
   };
 }
 
-/** What `join` was given: where to go, and the name of who should be there if it said so. */
+/** A parsed `join` argument. `name` is the expected node name, or empty if none was given. */
 export interface JoinAddress {
   readonly name: string;
   readonly host: string;
@@ -66,8 +66,8 @@ export interface JoinAddress {
 }
 
 /**
- * Reads `host`, `host:port`, `v6`, `[v6]:port`, each with an optional `name/` in front.
- * @throws Error when the port is none.
+ * Parses `host`, `host:port`, `v6` or `[v6]:port`, each with an optional `name/` prefix.
+ * @throws Error if the host or port is invalid.
  */
 export function parseJoinAddress(text: string, defaultPort: number): JoinAddress {
   const slash = text.indexOf('/');

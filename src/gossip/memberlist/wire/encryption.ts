@@ -1,6 +1,6 @@
 /**
- * AES-GCM around packets and streams: version, nonce, ciphertext, tag. The key's length selects the variant of AES.
- * Version 0, which pads first, comes from protocol 1 only and is read, not written.
+ * Encrypts packets and streams with AES-GCM. The layout is version, nonce, ciphertext, tag. The key length selects the
+ * AES variant. Version 0 pads the plaintext, is used only by protocol 1 and is accepted but not sent.
  */
 import { createCipheriv, createDecipheriv } from 'node:crypto';
 import type { Keyring } from '../keyring.ts';
@@ -13,7 +13,7 @@ const blockBytes = 16;
 /** What encryption (version 1) adds to a message, bytes. */
 export const encryptionOverhead = 1 + nonceBytes + tagBytes;
 
-/** The texts travel back to peers. */
+/** A decryption failure. Its message is sent back to the peer. */
 export class DecryptError extends Error {
   constructor(message: string) {
     super(message);
@@ -21,7 +21,10 @@ export class DecryptError extends Error {
   }
 }
 
-/** @param nonce 12 bytes, never twice with one key. @param associated authenticated with the message, not sent. */
+/**
+ * @param nonce 12 bytes that must never be reused with the same key.
+ * @param associated Additional authenticated data, which is not sent.
+ */
 export function encrypt(
   version: EncryptionVersion,
   key: Uint8Array,
@@ -36,7 +39,7 @@ export function encrypt(
   return Buffer.concat([Uint8Array.of(version), nonce, body, rest, cipher.getAuthTag()]);
 }
 
-/** Opens what any key of the ring closed. @throws DecryptError */
+/** Decrypts a message by trying each key in the keyring. @throws DecryptError */
 export function decrypt(keyring: Keyring, blob: Uint8Array, associated: Uint8Array): Uint8Array {
   const version = blob[0];
   if (version === undefined) throw new DecryptError('Cannot decrypt empty payload');
@@ -76,7 +79,7 @@ function algorithm(key: Uint8Array): 'aes-128-gcm' | 'aes-192-gcm' | 'aes-256-gc
   return key.length === 16 ? 'aes-128-gcm' : key.length === 24 ? 'aes-192-gcm' : 'aes-256-gcm';
 }
 
-/** PKCS#7: 1 to 16 bytes, each their number. */
+/** Adds PKCS#7 padding: 1 to 16 bytes whose value is the padding length. */
 function pad(plain: Uint8Array): Uint8Array {
   const missing = blockBytes - (plain.length % blockBytes);
   const padded = new Uint8Array(plain.length + missing).fill(missing);

@@ -1,6 +1,6 @@
 /**
- * The layers around messages: many in one packet (compound), checksum, compression, pool label. Each layer here is one
- * function in each direction; packet.ts and stream-message.ts put them together.
+ * Encodes and decodes the framing layers around messages: compound messages, checksum, compression and pool label.
+ * packet.ts and stream-message.ts combine the layers.
  */
 import { decodeLzw, encodeLzw } from '../../../codec/index.ts';
 import { crc32 } from '../../../lib/index.ts';
@@ -8,19 +8,19 @@ import { compress, decodeBody, encodeMessage, messageType } from './messages.ts'
 
 /** Bytes of an empty compound message. */
 export const compoundHeaderBytes = 2;
-/** Bytes of a compound for each part. */
+/** The overhead of each part of a compound message, in bytes. */
 export const compoundPartBytes = 2;
-/** More parts make the count overflow in memberlist before 0.3.2. */
+/** The maximum number of parts per compound message. More overflow the count in memberlist before 0.3.2. */
 export const compoundPartsMax = 127;
 
 /** Bytes of type and checksum. */
 export const crcHeaderBytes = 5;
-/** Longest label: its length is one byte. */
+/** The maximum label length, which is encoded in one byte. */
 export const labelBytesMax = 255;
 
 const lzwAlgorithm = 0;
 
-/** A layer that cannot be taken off. */
+/** A framing layer is malformed. */
 export class FramingError extends Error {
   constructor(message: string) {
     super(message);
@@ -47,8 +47,9 @@ export function makeCompound(parts: readonly Uint8Array[]): Uint8Array {
 }
 
 /**
- * Takes a compound's body (after its type byte) apart. A part that is not complete ends it; those before it count.
- * @throws FramingError when not even the lengths are there.
+ * Splits the body of a compound message, which follows its type byte. If a part is truncated, the parts before it are
+ * still returned.
+ * @throws FramingError if the length table is incomplete.
  */
 export function splitCompound(body: Uint8Array): { readonly parts: readonly Uint8Array[]; readonly truncated: number } {
   const count = body[0];
@@ -75,7 +76,7 @@ export function addCrc(message: Uint8Array): Uint8Array {
   return framed;
 }
 
-/** The message behind a checksum that fits. @param framed with its type byte. @throws FramingError */
+/** Verifies the checksum and returns the inner message. @param framed Includes the type byte. @throws FramingError */
 export function checkCrc(framed: Uint8Array): Uint8Array {
   if (framed.length <= crcHeaderBytes) throw new FramingError('truncated checksum');
   const message = framed.subarray(crcHeaderBytes);
@@ -85,12 +86,12 @@ export function checkCrc(framed: Uint8Array): Uint8Array {
   return message;
 }
 
-/** A compress message around `message`, which must not be empty. */
+/** Wraps a non-empty message in a `compress` message. */
 export function compressMessage(message: Uint8Array, options?: { readonly leadingClear?: boolean }): Uint8Array {
   return encodeMessage(messageType.compress, compress, { Algo: lzwAlgorithm, Buf: encodeLzw(message, options) });
 }
 
-/** The message inside a compress message's body. @param limit its longest length, bytes. @throws Error */
+/** Decompresses the body of a `compress` message. @param limit The maximum output size, in bytes. @throws Error */
 export function expandMessage(body: Uint8Array, limit: number): Uint8Array {
   const { Algo, Buf } = decodeBody(compress, body);
   if (Algo !== lzwAlgorithm) throw new FramingError(`unknown compression algorithm ${Algo}`);
@@ -103,9 +104,7 @@ export function labelHeader(label: Uint8Array): Uint8Array {
   return label.length === 0 ? label : Buffer.concat([Uint8Array.of(messageType.label, label.length), label]);
 }
 
-/**
- * Takes off the label header, which must be exactly ours. @throws FramingError when it is not.
- */
+/** Removes the label header. @throws FramingError if the label differs from the local one. */
 export function stripLabel(packet: Uint8Array, label: Uint8Array): Uint8Array {
   const { label: found, rest } = splitLabel(packet);
   if (found.length !== label.length || !found.every((byte, at) => byte === label[at])) {

@@ -1,6 +1,6 @@
 /**
- * The messages of memberlist: a type byte and a msgpack map. Names and order of the fields are the peers'; fields stand
- * in the order of declaration there, which the array form uses.
+ * Defines memberlist's messages, each a type byte followed by a msgpack map. Field names and order match the Go
+ * structs, because msgpack's array form depends on the declaration order.
  */
 import { MsgpackReader, MsgpackWriter, type Shape, shapes, type ShapeOf } from '../../../codec/index.ts';
 
@@ -26,7 +26,7 @@ export const messageType = {
 export const ping = shapes.struct(
   {
     SeqNo: shapes.uint32,
-    /** Who is meant; another node does not answer. Empty: anyone. */
+    /** The intended recipient. Other nodes do not respond. An empty name matches any node. */
     Node: shapes.str,
     SourceAddr: shapes.bytes,
     SourcePort: shapes.uint16,
@@ -42,7 +42,7 @@ export const indirectPing = shapes.struct(
     Target: shapes.bytes,
     Port: shapes.uint16,
     Node: shapes.str,
-    /** The requester wants a nack when the target does not answer. */
+    /** Whether the requester wants a nack if the target does not respond. */
     Nack: shapes.bool,
     SourceAddr: shapes.bytes,
     SourcePort: shapes.uint16,
@@ -61,7 +61,7 @@ export type Nack = ShapeOf<typeof nack>;
 export const suspect = shapes.struct({ Incarnation: shapes.uint32, Node: shapes.str, From: shapes.str });
 export type Suspect = ShapeOf<typeof suspect>;
 
-/** From = Node: the node says itself that it goes. */
+/** If `From` equals `Node`, the node is leaving voluntarily. */
 export const dead = shapes.struct({ Incarnation: shapes.uint32, Node: shapes.str, From: shapes.str });
 export type Dead = ShapeOf<typeof dead>;
 
@@ -94,7 +94,7 @@ export const userHeader = shapes.struct({ UserMsgLen: shapes.int });
 
 export const errorReply = shapes.struct({ Error: shapes.str });
 
-/** A message ready to send. */
+/** Encodes a message with its type byte. */
 export function encodeMessage<In>(type: number, shape: Shape<unknown, In>, value: In): Uint8Array {
   const writer = new MsgpackWriter();
   writer.encoded(Uint8Array.of(type));
@@ -102,12 +102,12 @@ export function encodeMessage<In>(type: number, shape: Shape<unknown, In>, value
   return writer.bytes();
 }
 
-/** Reads a message's body, what follows the type byte. @throws MsgpackError */
+/** Decodes a message body, which follows the type byte. @throws MsgpackError */
 export function decodeBody<T>(shape: Shape<T, never>, body: Uint8Array): T {
   return shape.read(new MsgpackReader(body));
 }
 
-/** A user message for a packet. */
+/** Prefixes a payload with the user message type byte. */
 export function userMessage(payload: Uint8Array): Uint8Array {
   const message = new Uint8Array(payload.length + 1);
   message[0] = messageType.user;

@@ -1,7 +1,7 @@
 /**
- * One datagram, from the messages in it to its bytes and back: label, encryption, checksum, compression, compound,
- * message. Whoever sends us packets decides about their layers, so what one packet may cost is bounded: bytes expanded,
- * messages, nesting.
+ * Encodes and decodes one UDP packet. From the outside in, the layers are label, encryption, checksum, compression,
+ * compound and message. The sender controls the layers, so decoding limits the decompressed size, the message count and
+ * the nesting depth.
  */
 import type { Random } from '../../../interfaces/index.ts';
 import type { Keyring } from '../keyring.ts';
@@ -21,14 +21,14 @@ import {
 } from './framing.ts';
 import { messageType } from './messages.ts';
 
-/** Compound in compress in compound…: no peer nests deeper than two. */
+/** The maximum nesting of compound and compress layers. Real peers use at most two. */
 const nestingMax = 4;
 /**
- * Bytes that one packet may expand to: twice the longest datagram, and peers send shorter ones. A few bytes can stand for
- * thousands, so this bounds what a flood of such packets costs (0.4 ms each).
+ * The maximum decompressed size of one packet: twice the largest datagram, and peers send smaller ones. A few
+ * compressed bytes can expand to thousands, so this bounds the cost of a flood (0.4 ms per packet).
  */
 const expandedBytesMax = 1 << 17;
-/** Messages of one packet; a full packet of the smallest ones has fewer. */
+/** The maximum number of messages per packet. A full packet of the smallest messages has fewer. */
 const messagesMax = 2_048;
 const nonceBytes = 12;
 
@@ -37,7 +37,7 @@ export interface Security {
   readonly keyring: Keyring | undefined;
   readonly verifyIncoming: boolean;
   readonly verifyOutgoing: boolean;
-  /** Empty for none. */
+  /** Empty if the pool has no label. */
   readonly label: Uint8Array;
 }
 
@@ -47,14 +47,14 @@ export function isEncrypting(security: Security): boolean {
 
 /** Bytes left for broadcasts in a packet that holds `directBytes` of a direct message (0: none). */
 export function packetBudget(packetBytesMax: number, security: Security, directBytes: number): number {
-  // Counted when a keyring is there, sent encrypted or not, as the peers do.
+  // Like memberlist, reserve the overhead whenever a keyring exists, even if outgoing packets are not encrypted.
   const encryption = security.keyring === undefined ? 0 : encryptionOverhead;
   return packetBytesMax - compoundHeaderBytes - encryption - labelHeader(security.label).length - directBytes;
 }
 
 /**
- * The bytes of packets that carry `messages` (none of them empty): one, unless there are more messages than a compound
- * may hold.
+ * Encodes non-empty messages into packets. The result is one packet unless the messages exceed the part limit of a
+ * compound message.
  */
 export function sealPackets(
   messages: readonly Uint8Array[],
@@ -80,10 +80,10 @@ export function sealPackets(
 }
 
 /**
- * Takes a packet apart.
- * @param visit gets each message, its type byte and its body; bodies are views into the packet or a copy of it.
- * @param onProblem a part that was left out; the rest still counts.
- * @throws Error when the packet as a whole is refused.
+ * Decodes a packet.
+ * @param visit Receives the type and body of each message. Bodies are views into the packet or into a copy of it.
+ * @param onProblem Called for each part that is skipped. The other parts are still processed.
+ * @throws Error if the whole packet is rejected.
  */
 export function openPacket(
   packet: Uint8Array,
@@ -111,7 +111,8 @@ export function openPacket(
     }
     if (depth === nestingMax) throw new FramingError(`more than ${nestingMax} layers in a packet`);
     if (type === messageType.compress) {
-      // A part that fails has cost the whole budget: a packet full of them must not cost many.
+      // A part that fails to decompress uses up the whole budget, so a packet full of such parts costs the budget only
+      // once.
       const limit = budget.expandedBytes;
       budget.expandedBytes = 0;
       const expanded = expandMessage(message.subarray(1), limit);

@@ -1,7 +1,7 @@
 /**
- * One message on a stream, both ways: label header (from the dialling side only), encrypt frame, compression, message.
- * Only the encrypted form says how long it is; of a plain one the reader learns the end while it reads: so many msgpack
- * values, then so many raw bytes.
+ * Encodes and decodes one message on a TCP stream. The layers are label header (sent only by the dialling side),
+ * encryption frame, compression and message. Only the encrypted form has a length prefix. For a plaintext message, the
+ * reader finds the end by parsing the msgpack values and then the raw bytes that they announce.
  */
 import { MsgpackStream } from '../../../codec/index.ts';
 import type { Random } from '../../../interfaces/index.ts';
@@ -23,11 +23,11 @@ import {
 } from './messages.ts';
 import type { Security } from './packet.ts';
 
-/** Longest encrypted frame, user state and user message, bytes: as the peers. */
+/** The maximum size of an encrypted frame, user state or user message, in bytes. It matches memberlist's limit. */
 export const streamPartBytesMax = 20 * 1024 * 1024;
-/** Longest expansion of a compressed message, bytes: as newer peers. */
+/** The maximum decompressed size of a message, in bytes. It matches newer memberlist versions. */
 const expandedBytesMax = 40 * 1024 * 1024;
-/** Most node records in one push/pull: as newer peers. */
+/** The maximum number of node records in one push/pull. It matches newer memberlist versions. */
 export const pushPullNodesMax = 1_048_576;
 
 const frameHeaderBytes = 5;
@@ -44,10 +44,10 @@ export type StreamMessage =
   | { readonly type: 'ack'; readonly ack: Ack }
   | { readonly type: 'user'; readonly payload: Uint8Array }
   | { readonly type: 'error'; readonly text: string }
-  /** Known to nobody, or of no use on a stream. */
+  /** A message type that is unknown or not valid on a stream. */
   | { readonly type: 'other'; readonly number: number };
 
-/** A push/pull message. @param nodes records as encoded by `pushPullNode`. */
+/** Encodes a push/pull message. @param nodes Records encoded with `pushPullNode`. */
 export function encodePushPull(join: boolean, nodes: readonly Uint8Array[], userState: Uint8Array): Uint8Array {
   const header = encodeMessage(messageType.pushPull, pushPullHeader, {
     Nodes: nodes.length,
@@ -66,8 +66,8 @@ export function encodeStreamError(text: string): Uint8Array {
 }
 
 /**
- * The bytes of a message on a stream.
- * @param options.dialled whether we opened the stream: then the label goes first.
+ * Compresses and encrypts a message for a stream.
+ * @param options.dialled Whether this node opened the stream, in which case the label is sent first.
  */
 export function sealStream(
   message: Uint8Array,
@@ -84,7 +84,7 @@ export function sealStream(
   return options.dialled && security.label.length > 0 ? Buffer.concat([labelHeader(security.label), sealed]) : sealed;
 }
 
-/** Type and length of the blob that encrypting (version 1) `plainBytes` gives. */
+/** Returns the type and length header for a plaintext of `plainBytes` encrypted with version 1. */
 function frameHeader(plainBytes: number): Uint8Array {
   const header = Buffer.alloc(frameHeaderBytes);
   header[0] = messageType.encrypt;
@@ -92,26 +92,26 @@ function frameHeader(plainBytes: number): Uint8Array {
   return header;
 }
 
-/** Collects the bytes of one message. */
+/** Incrementally parses one message from a stream. */
 export class StreamMessageReader {
   readonly #security: Security;
   #labelPending: boolean;
-  /** What is not taken apart yet: the start of the stream, later an encrypted frame. */
+  /** Unparsed bytes: first the start of the stream, then an encrypted frame. */
   #head = new Chunks();
   /** Length of the encrypted frame with its header; undefined while unknown, and for a plain message. */
   #frameBytes: number | undefined;
   #plain: PlainReader | undefined;
 
-  /** @param options.accepted whether the peer opened the stream: then its label comes first. */
+  /** @param options.accepted Whether the peer opened the stream, in which case its label comes first. */
   constructor(security: Security, options: { readonly accepted: boolean }) {
     this.#security = security;
     this.#labelPending = options.accepted;
   }
 
   /**
-   * Takes the next bytes.
-   * @returns the message once it is complete; what follows it is ignored.
-   * @throws Error when it never will be; its text may be sent to the peer.
+   * Consumes the next chunk.
+   * @returns The message once it is complete. Trailing bytes are ignored.
+   * @throws Error if the message is invalid. The error text may be sent to the peer.
    */
   push(bytes: Uint8Array): StreamMessage | undefined {
     if (this.#plain !== undefined) return this.#plain.push(bytes);
@@ -136,7 +136,7 @@ export class StreamMessageReader {
     return true;
   }
 
-  /** Decides by the first byte how to go on; false while that needs more bytes. */
+  /** Detects from the first byte whether the message is encrypted. Returns false if more bytes are needed. */
   #takeType(): boolean {
     if (this.#head.length === 0) return false;
     const { keyring, verifyIncoming } = this.#security;
@@ -165,16 +165,16 @@ export class StreamMessageReader {
   }
 }
 
-/** Reads a message of which all bytes are here. */
+/** Parses a message that is fully buffered. */
 function readWhole(bytes: Uint8Array, depth: number): StreamMessage {
   const message = bytes.length === 0 ? undefined : new PlainReader(depth).push(bytes);
   if (message === undefined) throw new FramingError('the message ends too early');
   return message;
 }
 
-/** Reads a message without encryption. */
+/** Parses an unencrypted message. */
 class PlainReader {
-  /** How many compress messages are around this one; peers use one. */
+  /** The number of enclosing compress layers. Real peers use one. */
   readonly #depth: number;
   #type: number | undefined;
   readonly #values = new MsgpackStream(streamPartBytesMax);
@@ -230,7 +230,7 @@ class PlainReader {
     return value === undefined ? undefined : make(value);
   }
 
-  /** A header, node records, raw bytes. */
+  /** Parses a message that consists of a header, node records and raw bytes. */
   #withRaw(
     readHeader: (value: Uint8Array) => { readonly join: boolean; readonly nodes: number; readonly rawBytes: number },
     make: (raw: Uint8Array, join: boolean) => StreamMessage,
@@ -267,7 +267,7 @@ function readPushPullHeader(value: Uint8Array): {
   return { join: Join, nodes: Nodes, rawBytes: UserStateLen };
 }
 
-/** Bytes in the pieces in which they came, joined when they are needed. */
+/** A byte buffer that concatenates its chunks lazily. */
 class Chunks {
   #chunks: Uint8Array[] = [];
   #length = 0;
@@ -281,14 +281,14 @@ class Chunks {
     this.#length += bytes.length;
   }
 
-  /** The first bytes, as many as there are up to `count`. */
+  /** Returns up to `count` leading bytes without removing them. */
   peek(count: number): Buffer {
     if (this.#chunks.length > 1 && this.#chunks[0]!.length < count) this.#chunks = [Buffer.concat(this.#chunks)];
     const first = this.#chunks[0] ?? new Uint8Array();
     return Buffer.from(first.buffer, first.byteOffset, Math.min(count, first.length));
   }
 
-  /** Removes the first `count` bytes, which must be there. */
+  /** Removes and returns the first `count` bytes, which must be available. */
   take(count: number): Uint8Array {
     const all = this.#chunks.length === 1 ? this.#chunks[0]! : Buffer.concat(this.#chunks);
     this.#chunks = [all.subarray(count)];

@@ -1,13 +1,14 @@
 import { isPresent } from '../member-table.ts';
-/**
- * Version bytes and the check that keeps members apart which do not understand each other.
- */
+/** Parses protocol version bytes and checks that the members of a merge are compatible. */
 import type { MemberlistMember, VersionRange } from '../types.ts';
 
-/** What this implementation speaks: as memberlist 0.2 to 0.5. */
+/** The protocol versions of this implementation, which match memberlist 0.2 to 0.5. */
 export const ownProtocol: VersionRange = { min: 1, max: 5, current: 2 };
 
-/** Steps of the protocol, gated on the peer's maximum although everyone "speaks" 2. */
+/**
+ * The protocol version that introduced each feature. Features depend on the peer's maximum version, because every peer
+ * reports 2 as its current version.
+ */
 export const protocolStep = { streamPing: 3, nack: 4, crc: 5 } as const;
 
 /** Version bytes on the wire: min, max, current of memberlist, then of the layer above. */
@@ -25,7 +26,7 @@ export function sameVersions(a: MemberlistMember, b: MemberlistMember): boolean 
   return same(a.protocol, b.protocol) && same(a.delegate, b.delegate);
 }
 
-/** The versions that all members understand. */
+/** The version ranges that all members support. */
 interface Common {
   protocolMin: number;
   protocolMax: number;
@@ -34,8 +35,9 @@ interface Common {
 }
 
 /**
- * Whether both sides can merge: what each record speaks, whatever its state, must be understood by everyone present.
- * @returns why not, or null.
+ * Checks that two member lists can merge. The current version of every record, in any state, must be supported by all
+ * present members.
+ * @returns The incompatibility, or null.
  */
 export function versionProblem(
   remote: readonly MemberlistMember[],
