@@ -1,16 +1,16 @@
 /**
- * Feeds committed entries to the state machine, in order and one after the other. What needs the state machine to
- * itself (a snapshot, a restore) queues up here as a job and runs between two entries.
+ * Applies committed entries to the state machine in order. Operations that need exclusive access to the state machine,
+ * such as snapshots and restores, are queued as jobs and run between entries.
  */
 import { type Clock, sleep } from '../interfaces/index.ts';
 import { type LogEntry, logTypes } from './log-entry.ts';
 import type { StateMachine } from './state-machine.ts';
 import type { LogStore } from './storage/stores.ts';
 
-/** Entries are taken from the log in pieces of this size. */
+/** The size of one read from the log, in bytes. */
 const readBytes = 1024 * 1024;
 
-/** The event loop gets a turn after so many entries. */
+/** The number of entries applied before yielding to the event loop. */
 const entriesPerTurn = 512;
 
 interface Waiter {
@@ -23,11 +23,11 @@ export interface ApplierOptions {
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
   readonly clock: Clock;
-  /** Up to here the state machine has everything already. */
+  /** The last index that the state machine already contains. */
   readonly appliedIndex: number;
   /** Called for each entry, whatever its type, with the result of a command. */
   readonly onApplied: (entry: LogEntry, result: unknown) => void;
-  /** The state machine or the log cannot go on. */
+  /** Called on a fatal error in the state machine or the log. */
   readonly onFailure: (error: Error) => void;
 }
 
@@ -50,7 +50,7 @@ export class Applier {
     return this.#appliedIndex;
   }
 
-  /** Committed entries that wait for the state machine. */
+  /** The number of committed entries that have not been applied yet. */
   get pending(): number {
     return Math.max(0, this.#commitIndex - this.#appliedIndex);
   }
@@ -60,7 +60,7 @@ export class Applier {
     this.#wake();
   }
 
-  /** The state machine was replaced by what a snapshot up to `index` holds. Only inside a job. */
+  /** Records that the state machine was restored from a snapshot at `index`. It must be called from a job. */
   restored(index: number): void {
     this.#appliedIndex = index;
     this.#commitIndex = Math.max(this.#commitIndex, index);
@@ -86,7 +86,7 @@ export class Applier {
     await new Promise<void>((resolve, reject) => this.#waiters.push({ index, resolve, reject }));
   }
 
-  /** Applies nothing more. */
+  /** Stops applying entries and rejects all waiters. */
   stop(reason: Error): void {
     this.#stopped = reason;
     for (const { reject } of this.#waiters) reject(reason);
@@ -111,10 +111,10 @@ export class Applier {
         await job();
         continue;
       }
-      // What is committed may still be on its way to us behind a snapshot.
+      // The commit index may be ahead of the local log when the entries after a snapshot have not arrived yet.
       const through = Math.min(this.#commitIndex, log.lastIndex, this.#appliedIndex + budget);
       if (this.#appliedIndex >= through) {
-        // Together with the look at what there is, or a wake-up in between would be lost.
+        // The flag must be cleared synchronously with the check above, or a wake-up in between would be lost.
         this.#running = false;
         return;
       }

@@ -1,18 +1,18 @@
 /**
- * Who is in the cluster. The list of servers is itself an entry of the log and takes effect the moment it is stored,
- * not when it is committed; since one change differs by one server only, any two majorities around it overlap. Names as
- * on the wire.
+ * Defines the Raft cluster configuration. The server list is a log entry that takes effect when it is stored, not when
+ * it is committed. Each change affects only one server, so the old and new majorities always overlap. Field names match
+ * the wire format.
  */
 import { decodeShape, encodeShape, shapes } from '../codec/msgpack/index.ts';
 import { type LogEntry, logTypes } from './log-entry.ts';
 
-/** A server's say. Staging exists in the format and is never written by the peer. */
+/** A server's voting rights. `staging` exists in the format, but hashicorp/raft never writes it. */
 export const suffrage = { voter: 0, nonvoter: 1, staging: 2 } as const;
 export type Suffrage = (typeof suffrage)[keyof typeof suffrage];
 
 export interface Server {
   readonly Suffrage: Suffrage;
-  /** Node id; under protocol 2 the address. */
+  /** The node ID, or the address in Raft protocol 2. */
   readonly ID: string;
   /** `ip:port`. */
   readonly Address: string;
@@ -30,7 +30,7 @@ export type ConfigurationChange =
   | { readonly kind: 'demoteVoter'; readonly id: string }
   | { readonly kind: 'removeServer'; readonly id: string };
 
-/** Addresses or ids of a configuration that cannot be. */
+/** A configuration has invalid addresses or IDs. */
 export class ConfigurationError extends Error {
   constructor(message: string) {
     super(message);
@@ -50,14 +50,14 @@ export function serverById(configuration: Configuration, id: string): Server | u
   return configuration.Servers.find(({ ID }) => ID === id);
 }
 
-/** Votes that decide among `voters`. */
+/** Returns the number of votes that form a majority of `voters`. */
 export function quorumOf(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }
 
 /**
- * The configuration after `change`; the order of the other servers stays.
- * @throws ConfigurationError when it would be none.
+ * Returns the configuration after `change`, preserving the order of the other servers.
+ * @throws ConfigurationError if the result is invalid.
  */
 export function changedConfiguration(current: Configuration, change: ConfigurationChange): Configuration {
   const servers = [...current.Servers];
@@ -85,7 +85,9 @@ export function changedConfiguration(current: Configuration, change: Configurati
   return configuration;
 }
 
-/** @throws ConfigurationError for what the peer refuses too, in its words where it has any. */
+/**
+ * @throws ConfigurationError if hashicorp/raft would reject the configuration, with the same message where possible.
+ */
 export function checkConfiguration({ Servers }: Configuration): void {
   const ids = new Set<string>();
   const addresses = new Set<string>();
@@ -109,12 +111,12 @@ const serverShape = struct({ Suffrage: int, ID: str, Address: str });
 const configurationShape = struct({ Servers: fullList(serverShape) });
 const peersShape = fullList(str);
 
-/** Data of a configuration entry. */
+/** Encodes the data of a configuration entry. */
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
   return encodeShape(configurationShape, configuration);
 }
 
-/** @throws Error when `bytes` are no configuration. */
+/** @throws Error if `bytes` is not a valid configuration. */
 export function decodeConfiguration(bytes: Uint8Array): Configuration {
   const { Servers } = decodeShape(configurationShape, bytes);
   return {
@@ -127,7 +129,7 @@ export function decodeConfiguration(bytes: Uint8Array): Configuration {
   };
 }
 
-/** The deprecated form: a msgpack array of voters' addresses. Also `Peers` of snapshots. */
+/** Encodes the deprecated format, a msgpack array of voter addresses. Snapshots also use it in `Peers`. */
 export function encodePeers(configuration: Configuration): Uint8Array {
   return encodeShape(
     peersShape,
@@ -135,13 +137,13 @@ export function encodePeers(configuration: Configuration): Uint8Array {
   );
 }
 
-/** Servers of the deprecated form: all voters, with their address as id. */
+/** Decodes the deprecated format. All servers are voters and use their address as their ID. */
 export function decodePeers(bytes: Uint8Array): Configuration {
   const addresses = decodeShape(peersShape, bytes);
   return { Servers: addresses.map((address) => ({ Suffrage: suffrage.voter, ID: address, Address: address })) };
 }
 
-/** The configuration that `entry` sets; undefined when it is of another kind. */
+/** Returns the configuration in `entry`, or undefined if the entry has another type. */
 export function configurationOf(entry: LogEntry): Configuration | undefined {
   if (entry.Type === logTypes.configuration) return decodeConfiguration(entry.Data ?? new Uint8Array([0x80]));
   if (entry.Type === logTypes.addPeer || entry.Type === logTypes.removePeer) {

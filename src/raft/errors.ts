@@ -1,4 +1,4 @@
-/** Failures that callers of consensus tell apart, in the words of the peer where it has them. */
+/** The Raft errors that callers distinguish. Messages match hashicorp/raft where it has an equivalent. */
 import type { Refusal } from './core/actions.ts';
 
 export type RaftErrorCode =
@@ -22,7 +22,10 @@ export class RaftError extends Error {
   }
 }
 
-/** The command was not taken, or (`leadership-lost`) it was and nobody knows yet what became of it. */
+/**
+ * Converts a rejection to an error. The command was not appended, except with `leadership-lost`, where its outcome is
+ * unknown.
+ */
 export function refusalError(reason: Refusal): RaftError {
   if (typeof reason !== 'string') return new RaftError('invalid', reason.invalid);
   switch (reason) {

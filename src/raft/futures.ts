@@ -1,11 +1,11 @@
 /**
- * Callers that wait for what they asked for: first by the id of their request, and once the log has taken it by the
- * index of their entry, until that is applied here.
+ * Tracks the promises of pending Raft requests. A request is keyed by its ID until it is appended to the log, and then
+ * by its log index until it is applied locally.
  */
 import { refusalError } from './errors.ts';
 import type { LogEntry } from './log-entry.ts';
 
-/** What became of a request. */
+/** The result of a request. */
 export interface Applied {
   readonly index: number;
   /** What the state machine returned. */
@@ -24,20 +24,20 @@ interface InFlight extends Waiting {
 export class Futures {
   readonly #byId = new Map<number, Waiting>();
   readonly #byIndex = new Map<number, InFlight>();
-  /** Callers that are content when their request is taken. */
+  /** The IDs of requests that resolve as soon as they are accepted. */
   readonly #untilAccepted = new Set<number>();
 
   get size(): number {
     return this.#byId.size + this.#byIndex.size;
   }
 
-  /** Resolves with the outcome of the request `id`. @param untilAccepted that it is taken is all there is to know. */
+  /** Resolves with the result of request `id`. @param untilAccepted Whether to resolve as soon as it is accepted. */
   wait(id: number, untilAccepted = false): Promise<Applied> {
     if (untilAccepted) this.#untilAccepted.add(id);
     return new Promise((resolve, reject) => this.#byId.set(id, { resolve, reject }));
   }
 
-  /** The log has taken the request, as the entry `index` of `term`. */
+  /** Records that the request was appended at `index` in `term`. */
   accepted(id: number, index: number, term: number): void {
     if (this.#untilAccepted.has(id)) {
       this.done(id, index);
@@ -55,7 +55,9 @@ export class Futures {
     this.#take(id)?.resolve({ index, result: undefined });
   }
 
-  /** The state machine has the entry. Another one may stand at the index where a lost leader had put a request. */
+  /**
+   * Settles the request at an applied index. If the term differs, another leader has overwritten the request's entry.
+   */
   applied(entry: LogEntry, result: unknown): void {
     const waiting = this.#byIndex.get(entry.Index);
     if (waiting === undefined) return;
@@ -64,7 +66,7 @@ export class Futures {
     else waiting.reject(refusalError('leadership lost'));
   }
 
-  /** Nobody can tell what becomes of some entries. */
+  /** Rejects the requests whose entries have an unknown outcome. */
   abort(reason: Error, isLost: (index: number) => boolean): void {
     for (const [index, { reject }] of this.#byIndex) {
       if (!isLost(index)) continue;

@@ -1,6 +1,6 @@
-/** Entries of the replicated log, with the names they have on the wire. */
+/** Defines the entries of the replicated log. Field names match the wire format. */
 
-/** What an entry is; other numbers are refused. */
+/** The entry types. Other values are rejected. */
 export const logTypes = {
   command: 0,
   noop: 1,
@@ -20,19 +20,19 @@ export interface LogEntry {
   readonly Extensions: Uint8Array | null;
 }
 
-/** Where an entry stands: its index and the term of the leader that made it. */
+/** The index of an entry and the term in which it was created. */
 export interface LogPosition {
   readonly index: number;
   readonly term: number;
 }
 
-/** Before the first entry. */
+/** The position before the first entry. */
 export const logStart: LogPosition = { index: 0, term: 0 };
 
-/** Bytes an entry counts for where entries are bounded by their size. */
+/** Returns the size of an entry for batch and cache limits. */
 export function entryBytes(entry: LogEntry): number {
   return entryOverheadBytes + (entry.Data?.length ?? 0) + (entry.Extensions?.length ?? 0);
 }
 
-/** The fields besides data and extensions, as an object in memory and on the disk, roughly. */
+/** The approximate size of the other fields of an entry, in memory and on disk. */
 const entryOverheadBytes = 64;

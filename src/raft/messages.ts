@@ -1,7 +1,7 @@
-/** What servers say to each other, with the names of the wire. */
+/** Defines the Raft RPC messages. Field names match the wire format. */
 import type { LogEntry } from './log-entry.ts';
 
-/** The version spoken; 2 is understood as well. */
+/** The Raft protocol version that this server sends. Version 2 is also accepted. */
 export const protocolVersion = 3;
 
 /** First byte of a request. */
@@ -50,7 +50,7 @@ export interface RequestVoteResponse {
   readonly Term: number;
 }
 
-/** Of later releases: would you vote for me? Nobody's term moves. */
+/** Asks whether a server would grant its vote, without changing any term. Later hashicorp/raft releases added it. */
 export interface RequestPreVoteRequest {
   readonly Addr: string;
   readonly ID: string;
@@ -66,7 +66,7 @@ export interface RequestPreVoteResponse {
   readonly Term: number;
 }
 
-/** The state follows the request, exactly `Size` bytes. */
+/** The request is followed by exactly `Size` bytes of state. */
 export interface InstallSnapshotRequest {
   readonly Configuration: Uint8Array | null;
   readonly ConfigurationIndex: number;
@@ -109,7 +109,7 @@ export type RaftResponse =
   | { readonly rpc: 'installSnapshot'; readonly response: InstallSnapshotResponse }
   | { readonly rpc: 'timeoutNow'; readonly response: TimeoutNowResponse };
 
-/** A heartbeat says only that the leader lives; the peer knows it by this very pattern. */
+/** Detects a heartbeat, which only signals that the leader is alive. hashicorp/raft uses the same field pattern. */
 export function isHeartbeat(request: AppendEntriesRequest): boolean {
   return (
     request.Term !== 0 &&

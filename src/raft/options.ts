@@ -1,25 +1,25 @@
-/** Figures of consensus, with the peer's defaults at its usual multiplier. */
+/** Raft timing and size parameters. The defaults match Consul's at its default multiplier. */
 
 export interface RaftOptions {
-  /** A follower that heard nothing for this long (at random up to twice) stands for election, ms. */
+  /** A follower starts an election after this many ms without contact, randomized up to twice the value. */
   readonly heartbeatTimeoutMs: number;
-  /** An election without result is repeated after this long (at random up to twice), ms. */
+  /** An inconclusive election is repeated after this many ms, randomized up to twice the value. */
   readonly electionTimeoutMs: number;
-  /** A leader that reached no majority for this long steps down, ms. At most the heartbeat timeout. */
+  /** A leader steps down after this many ms without contact to a majority. It must not exceed the heartbeat timeout. */
   readonly leaderLeaseMs: number;
-  /** An idle leader tells followers the commit index after this long (at random up to twice), ms. */
+  /** An idle leader sends the commit index after this many ms, randomized up to twice the value. */
   readonly commitTimeoutMs: number;
-  /** Entries in one AppendEntries. */
+  /** The maximum number of entries in one AppendEntries request. */
   readonly appendEntriesMax: number;
-  /** How often a server looks whether a snapshot is due (at random up to twice), ms. */
+  /** The interval between checks for whether a snapshot is due, in ms, randomized up to twice the value. */
   readonly snapshotIntervalMs: number;
-  /** Entries since the last snapshot that make one due. */
+  /** The number of new entries that triggers a snapshot. */
   readonly snapshotThreshold: number;
-  /** Entries kept after a snapshot, for followers that are a little behind. */
+  /** The number of entries kept after a snapshot, for followers that lag slightly. */
   readonly trailingLogs: number;
 }
 
-/** The default of `performance.raft_multiplier`: patient with slow machines. */
+/** The default of `performance.raft_multiplier`, which tolerates slow machines. */
 export const raftMultiplierDefault = 5;
 
 const secondMs = 1000;

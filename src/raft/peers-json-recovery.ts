@@ -1,7 +1,7 @@
 /**
- * Recovery by an operator. When most disks are gone, no majority will ever come back; `peers.json` in the raft
- * directory says who is in the cluster from now on. It is taken at the start: everything in the log is applied,
- * committed or not, and becomes a snapshot with the new list of servers, and the log starts empty behind it.
+ * Implements manual recovery from a permanent loss of quorum. The operator lists the new cluster members in
+ * `peers.json` in the Raft directory. At startup, the server applies all log entries, committed or not, writes a
+ * snapshot with the new configuration and continues with an empty log.
  */
 import { decodeText, GoJsonError, parseJsonFile } from '../codec/index.ts';
 import type { Disk, Logger } from '../interfaces/index.ts';
@@ -12,7 +12,7 @@ import type { StateMachine } from './state-machine.ts';
 import type { LogStore, SnapshotStore, StableStore } from './storage/stores.ts';
 
 export const peersFile = 'peers.json';
-/** Its presence says that a `peers.json` is meant, and not left over from an old version. */
+/** If this file exists, a `peers.json` was written intentionally and is not left over from an old version. */
 export const peersInfoFile = 'peers.info';
 
 const peersBytesMax = 1024 * 1024;
@@ -30,9 +30,9 @@ removed when it was taken. Entries that only one of the servers has come true by
 `;
 
 /**
- * Looks for `peers.json`; on the very first start it writes the help text instead.
- * @returns the configuration to recover with, or undefined.
- * @throws ConfigurationError saying what is wrong with the file.
+ * Reads `peers.json`. On the first start, it writes the help text to `peers.info` instead.
+ * @returns The configuration to recover with, or undefined.
+ * @throws ConfigurationError if the file is invalid.
  */
 export async function readPeersFile(disk: Disk, directory: string): Promise<Configuration | undefined> {
   await disk.makeDirectory(directory);
@@ -55,7 +55,7 @@ export async function readPeersFile(disk: Disk, directory: string): Promise<Conf
   }
 }
 
-/** @param content as people write it: in any encoding that says what it is. @throws ConfigurationError */
+/** @param content The file content, in any self-identifying text encoding. @throws ConfigurationError */
 export function parsePeers(content: Uint8Array | string): Configuration {
   let peers: unknown;
   try {
@@ -85,14 +85,14 @@ export interface RecoveryStores {
   readonly log: LogStore;
   readonly stable: StableStore;
   readonly snapshots: SnapshotStore;
-  /** Empty; it is thrown away afterwards. */
+  /** An empty state machine, which is discarded afterwards. */
   readonly stateMachine: StateMachine;
   readonly logger: Logger;
 }
 
 /**
- * Makes `configuration` the cluster's, before the server starts, and removes `peers.json`.
- * @throws Error when there is nothing to recover.
+ * Installs `configuration` before the server starts, and removes `peers.json`.
+ * @throws Error if the server has no state to recover.
  */
 export async function recoverCluster(
   stores: RecoveryStores,

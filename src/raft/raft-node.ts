@@ -1,6 +1,6 @@
 /**
- * Runs the core over real (or simulated) ports: feeds it what happens, does what it says, in its order. Everything
- * that takes time is here; every decision is in core.ts.
+ * Drives the Raft core with a real or simulated clock, disk and network. It feeds events to the core and performs the
+ * returned actions in order. All I/O is here, and all decisions are in core.ts.
  */
 import { formatGoDuration } from '../codec/index.ts';
 import { type Clock, type Logger, type Random, type Timer } from '../interfaces/index.ts';
@@ -21,12 +21,12 @@ import { recover } from './startup.ts';
 import type { StateMachine } from './state-machine.ts';
 import type { LogStore, SnapshotMeta, SnapshotPoint, SnapshotStore, StableStore } from './storage/stores.ts';
 
-/** Commands that may wait for their result; beyond that callers are told to come back later. */
+/** The maximum number of pending commands. Further ones fail with `queue-full`. */
 const waitingMax = 65_536;
 
 export interface RaftNodeOptions {
   readonly id: string;
-  /** `ip:port` of this server, as the others know it. */
+  /** The advertised `ip:port` of this server. */
   readonly address: string;
   readonly timing: RaftOptions;
   readonly clock: Clock;
@@ -38,9 +38,9 @@ export interface RaftNodeOptions {
   readonly stateMachine: StateMachine;
   readonly transport: RaftTransport;
   readonly speaksPreVote?: (id: string) => boolean;
-  /** The disk or the state machine failed: the process must end, and starts over from what is on the disk. */
+  /** Called when the disk or the state machine fails. The process must exit, and it recovers from disk on restart. */
   readonly onFailure: (error: Error) => void;
-  /** For tests of the simulation. */
+  /** Used only by simulation tests. */
   readonly rules?: SafetyRules;
 }
 
@@ -51,7 +51,7 @@ export interface Leadership {
   readonly leader: string;
 }
 
-/** Told when a request can only come from a server that does not keep the rules; it is refused. */
+/** The log message for a rejected request that violates the Raft protocol. */
 export const brokenRules = 'refusing what another server sends as leader: it contradicts what is settled';
 
 export class RaftNode {
@@ -66,7 +66,7 @@ export class RaftNode {
   #ids = 0;
   #proposals: { id: number; type: number; data: Uint8Array | null; extensions: Uint8Array | null }[] = [];
   #flushQueued = false;
-  /** Appends of our own on their way to the disk. */
+  /** The number of log appends in progress. */
   #appending = 0;
   #inbox: RaftEvent[] = [];
   #stepping = false;
@@ -93,8 +93,8 @@ export class RaftNode {
   }
 
   /**
-   * Recovers from the disk and starts. The state machine must be empty.
-   * @throws Error when what is on the disk is damaged, saying where.
+   * Recovers the state from disk and starts the node. The state machine must be empty.
+   * @throws Error if the stored data is corrupt. The message names the location.
    */
   static async start(options: RaftNodeOptions): Promise<RaftNode> {
     const recovered = await recover(options);
@@ -116,14 +116,14 @@ export class RaftNode {
     return node;
   }
 
-  // --- what it is ---------------------------------------------------------------------------------------------------
+  // --- state --------------------------------------------------------------------------------------------------------
 
   get isLeader(): boolean {
     return this.#core.role === 'leader' && this.#stopped === undefined;
   }
   /**
-   * Whether no other server can have been elected, by the clock: false on a leader whose process was stopped for so long
-   * that the others may have given it up, until it has found out what became of them.
+   * Whether the lease rules out that another server has been elected. It is false on a leader whose process was paused
+   * long enough for the followers to time out, until that leader has contacted them again.
    */
   get isLeaseHeld(): boolean {
     return this.isLeader && this.#options.clock.monotonicMs() < this.#core.safeUntilMs;
@@ -151,12 +151,15 @@ export class RaftNode {
   get appliedIndex(): number {
     return this.#applier.appliedIndex;
   }
-  /** The configuration in force, committed or not. */
+  /** The latest configuration, whether or not it is committed. */
   get configuration(): IndexedConfiguration {
     return this.#core.configuration;
   }
 
-  /** Ms since this server heard from the leader: 0 on the leader, undefined when it never did. */
+  /**
+   * The time since the last contact with the leader, in ms. It is 0 on the leader and undefined before the first
+   * contact.
+   */
   get lastContactMs(): number | undefined {
     if (this.#core.role === 'leader') return 0;
     if (!this.#heardOfLeader) return undefined;
@@ -195,37 +198,38 @@ export class RaftNode {
     };
   }
 
-  /** Calls `listener` at every change of role or leader, after the change. @returns a function that ends it. */
+  /** Calls `listener` after each change of role or leader. @returns A function that unsubscribes. */
   onLeadership(listener: (leadership: Leadership) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  // --- what it can be asked -----------------------------------------------------------------------------------------
+  // --- operations ---------------------------------------------------------------------------------------------------
 
   /**
-   * Appends a command and resolves when it is committed and applied here. Commands of one caller are applied in order.
-   * @throws RaftError `not-leader` when it was not taken; `leadership-lost` when it was and may still come true.
+   * Appends a command and resolves when it is committed and applied locally. Commands are applied in call order.
+   * @throws RaftError `not-leader` if the command was not appended, or `leadership-lost` if it was appended and may
+   * still be committed.
    */
   propose(data: Uint8Array, extensions: Uint8Array | null = null): Promise<Applied> {
     return this.#enqueue(logTypes.command, data, extensions);
   }
 
-  /** Resolves when everything before it is applied here. @returns its index. */
+  /** Resolves when all earlier entries are applied locally. @returns The index of the barrier entry. */
   async barrier(): Promise<number> {
     return (await this.#enqueue(logTypes.barrier, null, null)).index;
   }
 
   /**
-   * Resolves when a majority has vouched, after this call, that this server leads, and everything that was committed
-   * by then is applied: what is read after that is up to date.
+   * Resolves when a majority has confirmed this server's leadership after this call, and all entries committed by then
+   * are applied. A subsequent read is up to date.
    */
   async verifyLeader(): Promise<void> {
     const { index } = await this.#ask((id) => ({ kind: 'verify', id }));
     await this.#applier.until(index);
   }
 
-  /** @param prevIndex when not 0, the change is refused unless this is the index of the configuration in force. */
+  /** @param prevIndex If it is not 0, the change is rejected unless the latest configuration has this index. */
   addVoter(id: string, address: string, prevIndex = 0): Promise<number> {
     return this.#change({ kind: 'addVoter', id, address }, prevIndex);
   }
@@ -239,34 +243,38 @@ export class RaftNode {
     return this.#change({ kind: 'demoteVoter', id }, prevIndex);
   }
 
-  /** Hands leadership to `target`, by default the voter that is furthest. Resolves when it is given up. */
+  /**
+   * Transfers leadership to `target`, by default the most up-to-date voter. Resolves when this server has stepped down.
+   */
   async transferLeadership(target?: string): Promise<void> {
     await this.#ask((id) => ({ kind: 'transfer', id, target }));
   }
 
-  /** Gives a new cluster its first configuration. Once on one server, or on several with the same members. */
+  /**
+   * Sets the first configuration of a new cluster. Call it on one server, or on several with the same configuration.
+   */
   async bootstrap(configuration: Configuration): Promise<void> {
-    // The entry commits when a leader was elected, here or elsewhere: that it was taken is all there is to wait for.
+    // The entry commits only after some server has been elected, so this waits only until it is accepted.
     await this.#ask((id) => ({ kind: 'bootstrap', id, configuration }), true);
   }
 
   /**
-   * Writes a snapshot of what is applied and drops the log behind it.
-   * @throws RaftError `nothing-new` when nothing was applied since the last one.
+   * Writes a snapshot of the applied state and compacts the log.
+   * @throws RaftError `nothing-new` if nothing was applied since the last snapshot.
    */
   snapshot(): Promise<SnapshotMeta> {
     return this.#snapshotter.take();
   }
 
-  /** The state as of now with its place in the log, for whoever saves it elsewhere. */
+  /** Returns the current state and its log position, for a caller that stores it elsewhere. */
   capture(): Promise<{ readonly point: SnapshotPoint; readonly pieces: AsyncIterable<Uint8Array> }> {
     return this.#snapshotter.capture();
   }
 
   /**
-   * Replaces the state of the whole cluster by that of an archive. Leader only; commands in flight are aborted.
-   * Resolves when a majority has it.
-   * @param archive.pieces the state from its start, as often as it is called.
+   * Replaces the state of the whole cluster with an archive and resolves when a majority has it. It works only on the
+   * leader and aborts the commands in flight.
+   * @param archive.pieces Returns a new iterator over the whole state on each call.
    */
   async restore(archive: { readonly index: number; pieces(): AsyncIterable<Uint8Array> }): Promise<void> {
     const { index } = await this.#ask((id) => ({ kind: 'restoreBegin', id, archiveIndex: archive.index }), true);
@@ -292,7 +300,7 @@ export class RaftNode {
         throw error;
       }
     } catch (error) {
-      // A state that is not that of the log must not live on: what is on the disk is right.
+      // The in-memory state no longer matches the log. The disk is authoritative, so the node must stop and recover.
       if (replaced) this.#fail(error as Error);
       else this.#step({ kind: 'restoreEnd', position: undefined });
       throw error;
@@ -301,7 +309,7 @@ export class RaftNode {
     await this.barrier();
   }
 
-  /** Stops taking part and waits for the disk. Proposals in flight are refused; they may still come true. */
+  /** Stops the node and waits for pending writes. Proposals in flight are rejected but may still be committed. */
   close(): Promise<void> {
     this.#closing ??= (async () => {
       this.#stop(shutdownError());
@@ -312,7 +320,7 @@ export class RaftNode {
     return this.#closing;
   }
 
-  // --- asking the core ----------------------------------------------------------------------------------------------
+  // --- requests to the core -----------------------------------------------------------------------------------------
 
   #enqueue(type: number, data: Uint8Array | null, extensions: Uint8Array | null): Promise<Applied> {
     if (this.#stopped !== undefined) return Promise.reject(this.#stopped);
@@ -330,8 +338,8 @@ export class RaftNode {
   }
 
   /**
-   * Group commit: proposals of one turn of the event loop go out together at its end, when all clients that had something
-   * to say were heard, and those made while the disk works wait for it.
+   * Implements group commit. Proposals from one event loop iteration are appended together at its end, after all ready
+   * client sockets have been read. Proposals made during a disk write wait for the next batch.
    */
   #queueFlush(): void {
     if (this.#flushQueued || this.#appending > 0 || this.#proposals.length === 0) return;
@@ -345,7 +353,7 @@ export class RaftNode {
     });
   }
 
-  /** Asks for something that is answered by `done`, or by `accepted` when that is all there is to know. */
+  /** Submits an event that completes with a `done` action, or with `accepted` if `untilAccepted` is set. */
   #ask(event: (id: number) => RaftEvent, untilAccepted = false): Promise<Applied> {
     if (this.#stopped !== undefined) return Promise.reject(this.#stopped);
     const id = ++this.#ids;
@@ -364,7 +372,7 @@ export class RaftNode {
 
   // --- steps --------------------------------------------------------------------------------------------------------
 
-  /** Feeds the core. What happens while its actions are performed waits for its turn. */
+  /** Feeds an event to the core. Events raised while its actions are being performed are queued. */
   #step(event: RaftEvent): void {
     if (this.#stopped !== undefined) return;
     this.#inbox.push(event);
@@ -464,7 +472,7 @@ export class RaftNode {
 
   #roleChanged(leadership: Leadership): void {
     if (leadership.leader !== '') this.#heardOfLeader = true;
-    // What is committed comes true all the same; its callers wait until it is applied.
+    // Committed entries are still applied after leadership is lost, so their callers keep waiting.
     const { commitIndex } = this.#core;
     if (leadership.role !== 'leader') this.#futures.abort(refusalError('leadership lost'), (at) => at > commitIndex);
     this.#options.logger.info(`entering ${leadership.role} state`, {
@@ -492,7 +500,7 @@ export class RaftNode {
     this.#replies.clear();
   }
 
-  // --- talking to others --------------------------------------------------------------------------------------------
+  // --- incoming requests --------------------------------------------------------------------------------------------
 
   #serve(request: RaftRequest, body: SnapshotBody | undefined): Promise<RaftAnswer> {
     if (this.#stopped !== undefined) return Promise.reject(shutdownError());

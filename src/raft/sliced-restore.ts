@@ -1,10 +1,11 @@
 /**
- * A state that is taken over, with turns of the event loop in between. Heartbeats have to go on meanwhile, on both sides:
- * after a restore all followers install at once, and a leader that hears from none of them steps down.
+ * Splits a snapshot stream into small chunks and yields to the event loop between them, so that heartbeats continue on
+ * both sides. After a restore, all followers install the snapshot simultaneously, and a leader that gets no response
+ * from them steps down.
  */
 import { type Clock, sleep } from '../interfaces/index.ts';
 
-/** So much is read in one turn, bytes: some milliseconds, also for code that runs for the first time. */
+/** The number of bytes per time slice. Processing them takes a few ms, even before the code is JIT-compiled. */
 const turnBytes = 16 * 1024;
 
 export async function* stateInTurns(

@@ -1,6 +1,6 @@
 /**
- * Snapshots of the state: taken when enough was logged since the last one, so that the log behind them can go, and
- * installed when a leader sends one because its log no longer holds what this server lacks.
+ * Takes and installs snapshots. A snapshot is taken after enough new entries, so that the log can be compacted. A
+ * snapshot is installed when the leader's log no longer contains the entries that this server needs.
  */
 import { type Clock, inTurns, type Logger, type Random, sleep, type Timer } from '../interfaces/index.ts';
 import type { Applier } from './applier.ts';
@@ -17,9 +17,9 @@ import { stateInTurns } from './sliced-restore.ts';
 import type { StateMachine } from './state-machine.ts';
 import type { SnapshotMeta, SnapshotPoint, SnapshotSink, SnapshotStore } from './storage/stores.ts';
 
-/** Snapshots of these versions can be installed. */
+/** The highest snapshot version that can be installed. */
 export const snapshotVersionMax = 1;
-/** Who writes a snapshot holds up the event loop for about so long at a time, ms. */
+/** The approximate time slice for writing a snapshot, in ms. */
 const snapshotTurnMs = 2;
 
 export interface SnapshotterOptions {
@@ -29,17 +29,17 @@ export interface SnapshotterOptions {
   readonly logger: Logger;
   readonly snapshots: SnapshotStore;
   readonly stateMachine: StateMachine;
-  /** What is asked of it changes nothing. */
+  /** A read-only view of the core. */
   readonly core: Pick<RaftCore, 'last' | 'snapshot' | 'termOf' | 'committedConfiguration'>;
   readonly applier: Applier;
   readonly futures: Futures;
-  /** Tells the core what was taken or installed. */
+  /** Reports taken and installed snapshots to the core. */
   readonly tell: (event: RaftEvent) => void;
 }
 
 export class Snapshotter {
   readonly #options: SnapshotterOptions;
-  /** What leaders send, until it is answered. */
+  /** Incoming InstallSnapshot requests that have no response yet, by reply ID. */
   readonly #offered = new Map<number, { request: InstallSnapshotRequest; body: SnapshotBody | undefined }>();
   #timer: Timer | undefined;
   #isTaking = false;
@@ -50,7 +50,7 @@ export class Snapshotter {
     this.#options = options;
   }
 
-  /** Takes a snapshot whenever one is due. */
+  /** Starts the timer that takes a snapshot whenever one is due. */
   start(): void {
     const { clock, random, timing, logger, core } = this.#options;
     this.#timer = clock.after(randomTimeout(timing.snapshotIntervalMs, random), () => {
@@ -91,7 +91,7 @@ export class Snapshotter {
     }
   }
 
-  /** The state as of now with its place in the log. */
+  /** Returns the current state and its log position. */
   capture(): Promise<{ readonly point: SnapshotPoint; readonly pieces: AsyncIterable<Uint8Array> }> {
     const { applier, clock, stateMachine } = this.#options;
     return applier.exclusively(async () => {
@@ -101,17 +101,17 @@ export class Snapshotter {
     });
   }
 
-  /** A leader sends a snapshot; the core decides whether it is wanted. */
+  /** Registers an incoming snapshot. The core decides whether to install it. */
   offered(replyId: number, request: InstallSnapshotRequest, body: SnapshotBody | undefined): void {
     this.#offered.set(replyId, { request, body });
   }
 
-  /** The answer is out: the body is gone. */
+  /** Releases a request after its response, which invalidates the body. */
   answered(replyId: number): void {
     this.#offered.delete(replyId);
   }
 
-  /** Takes a snapshot that the leader sends: to the disk first, then into the state machine, then into the log. */
+  /** Installs a snapshot from the leader: it writes it to disk, restores the state machine and then updates the log. */
   async install(replyId: number): Promise<void> {
     const { request, body } = this.#offered.get(replyId)!;
     const refuse = (error: string): void => this.#options.tell({ kind: 'snapshotRefused', replyId, error });
@@ -146,7 +146,7 @@ export class Snapshotter {
         if (position.index <= applier.appliedIndex) return;
         await stateMachine.restore(stateInTurns(snapshots.read(meta), clock));
         applier.restored(position.index);
-        // Their entries are somewhere in the snapshot, or were never committed: nobody can tell.
+        // The outcome of these proposals is unknown: their entries are either in the snapshot or were never committed.
         futures.abort(refusalError('leadership lost'), (at) => at <= position.index);
       });
       logger.info('installed a snapshot', { index: position.index, bytes: request.Size });
@@ -177,7 +177,7 @@ export class Snapshotter {
     return { point, pieces: stateMachine.snapshot() };
   }
 
-  /** Gives way to whatever waits in between: a large state takes seconds. */
+  /** Yields to the event loop periodically, because writing a large state takes seconds. */
   async #writeInTurns(pieces: AsyncIterable<Uint8Array>, sink: SnapshotSink): Promise<void> {
     const { clock } = this.#options;
     let beganMs = clock.monotonicMs();

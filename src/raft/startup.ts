@@ -1,6 +1,6 @@
 /**
- * Start-up is recovery: the newest snapshot that restores, then what the log holds behind it. A log and a snapshot that
- * do not meet are refused, not guessed together.
+ * Recovers the Raft state at startup from the newest usable snapshot and the log entries after it. A gap between the
+ * snapshot and the log is an error.
  */
 import type { Logger } from '../interfaces/index.ts';
 import type { IndexedConfiguration } from './core/configuration-history.ts';
@@ -8,7 +8,7 @@ import { type LogEntry, type LogPosition, logStart } from './log-entry.ts';
 import type { StateMachine } from './state-machine.ts';
 import type { HardState, LogStore, SnapshotMeta, SnapshotStore, StableStore } from './storage/stores.ts';
 
-/** Entries are read in pieces of this size. */
+/** The size of one read from the log, in bytes. */
 const readBytes = 4 * 1024 * 1024;
 
 export interface Recovered {
@@ -18,7 +18,7 @@ export interface Recovered {
   readonly log: readonly Pick<LogEntry, 'Index' | 'Term' | 'Type' | 'Data'>[];
 }
 
-/** @throws Error when there are snapshots but none restores, or the log starts behind the snapshot's end. */
+/** @throws Error if snapshots exist but none can be restored, or if there is a gap between the snapshot and the log. */
 export async function recover(stores: {
   readonly log: LogStore;
   readonly stable: StableStore;
@@ -37,7 +37,7 @@ export async function recover(stores: {
     );
   }
   if (position.index > 0 && !(await continues(log, position))) await log.reset(position.index + 1);
-  // The term before the first entry is not on the disk: the first entry takes its place.
+  // The term before the first entry is not stored, so the first entry serves as the log base.
   const first = log.firstIndex > 1 ? (await log.read(log.firstIndex, log.firstIndex, 0))[0] : undefined;
   const logBase = first !== undefined && first.Index <= position.index ? positionOf(first) : position;
   return {
@@ -55,7 +55,7 @@ function positionOf(entry: LogEntry): LogPosition {
   return { index: entry.Index, term: entry.Term };
 }
 
-/** Whether the log holds the snapshot's last entry, so that what follows it counts. */
+/** Returns whether the log continues the snapshot, in which case its later entries are valid. */
 async function continues(log: LogStore, position: LogPosition): Promise<boolean> {
   if (log.lastIndex === 0) return false;
   if (log.firstIndex === position.index + 1) return true;

@@ -1,19 +1,19 @@
-/** What consensus replicates, as the driver sees it. */
+/** The interface of the replicated state machine. */
 import type { LogEntry } from './log-entry.ts';
 
 export interface StateMachine {
   /**
-   * Applies a committed command. The result goes to whoever proposed it; a failure of the command is a result too.
-   * @throws only when the state machine cannot go on: the server stops.
+   * Applies a committed command. The result is returned to the proposer, and a failed command is also a result.
+   * @throws Error only on a fatal failure, which stops the server.
    */
   apply(entry: LogEntry): unknown;
-  /** Makes in steps what {@link snapshot} needs at once; nothing is applied meanwhile. */
+  /** Precomputes in time slices what {@link snapshot} needs synchronously. No entries are applied in the meantime. */
   preparing?(): Iterator<void, void>;
-  /** The state as of this call, in pieces; later commands must not show in it. */
+  /** Streams the state as of this call. Later commands must not affect the output. */
   snapshot(): AsyncIterable<Uint8Array>;
   /**
    * Replaces the whole state.
-   * @throws when the pieces are no snapshot; the state is as before then.
+   * @throws Error if the input is not a valid snapshot. The state is then unchanged.
    */
   restore(pieces: AsyncIterable<Uint8Array>): Promise<void>;
 }

@@ -1,22 +1,22 @@
 /**
- * What is wrong with a request before anybody looks at the own state: numbers that could not be counted on from,
- * entries that do not follow each other, kinds that nobody knows. A server of ours or theirs never sends such a one;
- * taken over it would stop this server, at once or when the entry is applied.
+ * Validates an incoming Raft request independently of local state. It rejects counters near overflow, non-consecutive
+ * entries and unknown entry types. Neither Consul nor Portolan sends such requests, and accepting one would stop this
+ * server, either immediately or when the entry is applied.
  */
 import { configurationOf } from './configuration.ts';
 import { logTypes } from './log-entry.ts';
 import type { AppendEntriesRequest, RaftRequest } from './messages.ts';
 
-/** Terms and indexes stay exact as numbers, also when some are added to the largest that a peer may name. */
+/** The maximum term or index. It leaves headroom so that later increments stay exact JavaScript numbers. */
 const countMax = Number.MAX_SAFE_INTEGER - 2 ** 32;
-/** `ip:port`, or a name: what the store of votes has room for. */
+/** The maximum length of an `ip:port` or name, which must fit in the stable store. */
 const addressBytesMax = 256;
-/** State of a snapshot: it is in memory afterwards, several times as large. */
+/** The maximum snapshot size. The restored state is held in memory and is several times larger. */
 const snapshotBytesMax = 4 * 1024 ** 3;
 
 const knownTypes: ReadonlySet<number> = new Set(Object.values(logTypes));
 
-/** @returns undefined when nothing is. */
+/** @returns A description of the problem, or undefined if the request is valid. */
 export function requestProblem(message: RaftRequest): string | undefined {
   switch (message.rpc) {
     case 'appendEntries': {

@@ -1,4 +1,4 @@
-/** What goes into the core and what comes out (timers are data, and nothing waits inside). */
+/** The input events and output actions of the Raft core. Timers are represented as data, and the core never waits. */
 import type { Configuration, ConfigurationChange } from '../configuration.ts';
 import type { LogEntry, LogPosition } from '../log-entry.ts';
 import type { RaftRequest, RaftResponse, RequestPreVoteRequest, RequestVoteRequest } from '../messages.ts';
@@ -6,7 +6,7 @@ import type { HardState } from '../storage/stores.ts';
 
 export type Role = 'follower' | 'candidate' | 'leader';
 
-/** Why a request of the application was not taken. */
+/** The reason why an application request was rejected. */
 export type Refusal =
   | 'not leader'
   | 'leadership lost'
@@ -25,10 +25,10 @@ export interface Proposal {
   readonly extensions: Uint8Array | null;
 }
 
-/** Ids are the caller's; it gets them back with the outcome. */
+/** The caller chooses the IDs, and the resulting actions refer to them. */
 export type RaftEvent =
   | { readonly kind: 'tick' }
-  /** A write is on the disk. */
+  /** A write has become durable. */
   | { readonly kind: 'persisted'; readonly sequence: number }
   | { readonly kind: 'request'; readonly replyId: number; readonly message: RaftRequest }
   /** @property sentIndex index of the snapshot or of the last entry that was sent. */
@@ -38,7 +38,7 @@ export type RaftEvent =
       readonly message: RaftResponse;
       readonly sentIndex?: number | undefined;
     }
-  /** @property unsupported the peer does not know this kind of request. */
+  /** @property unsupported Whether the peer does not support this request type. */
   | { readonly kind: 'failed'; readonly requestId: number; readonly unsupported?: boolean }
   | { readonly kind: 'propose'; readonly proposals: readonly Proposal[] }
   | { readonly kind: 'change'; readonly id: number; readonly change: ConfigurationChange; readonly prevIndex: number }
@@ -54,19 +54,19 @@ export type RaftEvent =
       readonly configurationIndex: number;
     }
   | { readonly kind: 'snapshotRefused'; readonly replyId: number; readonly error: string }
-  /** The application replaces the state: nothing may be appended until `restoreEnd`. */
+  /** The application is replacing the state. No entries may be appended until `restoreEnd`. */
   | { readonly kind: 'restoreBegin'; readonly id: number; readonly archiveIndex: number }
-  /** @property position of the snapshot that holds the new state; undefined when it came to nothing. */
+  /** @property position The position of the snapshot with the new state, or undefined if the restore failed. */
   | { readonly kind: 'restoreEnd'; readonly position: LogPosition | undefined };
 
-/** A request to send. Entries and snapshots are named, not held: the driver reads them from the stores. */
+/** A request to send. It only references entries and snapshots, which the driver reads from the stores. */
 export type Outgoing =
   | {
       readonly rpc: 'appendEntries';
       readonly heartbeat: boolean;
       readonly term: number;
       readonly prev: LogPosition;
-      /** Entries behind `prev` up to this index. */
+      /** The request carries the entries after `prev` up to this index. */
       readonly through: number;
       readonly commitIndex: number;
     }
@@ -75,14 +75,14 @@ export type Outgoing =
   | { readonly rpc: 'installSnapshot'; readonly term: number }
   | { readonly rpc: 'timeoutNow' };
 
-/** To be done in this order; writes may go on together, their numbers tell which is which. */
+/** The driver starts actions in order. Writes may overlap and are identified by their sequence numbers. */
 export type Action =
   | { readonly kind: 'saveState'; readonly sequence: number; readonly state: HardState }
   | { readonly kind: 'append'; readonly sequence: number; readonly entries: readonly LogEntry[] }
   | { readonly kind: 'truncate'; readonly sequence: number; readonly from: number }
   | { readonly kind: 'resetLog'; readonly sequence: number; readonly nextIndex: number }
   | { readonly kind: 'compactLog'; readonly through: number }
-  /** Every one is answered by exactly one `response` or `failed`. */
+  /** The driver must report exactly one `response` or `failed` event for each `send`. */
   | {
       readonly kind: 'send';
       readonly requestId: number;
@@ -91,12 +91,12 @@ export type Action =
     }
   | { readonly kind: 'reply'; readonly replyId: number; readonly message: RaftResponse }
   | { readonly kind: 'replyError'; readonly replyId: number; readonly error: string; readonly message: RaftResponse }
-  /** Take the body, restore from it, and say `snapshotInstalled` or `snapshotRefused`. */
+  /** The driver reads and restores the snapshot, then reports `snapshotInstalled` or `snapshotRefused`. */
   | { readonly kind: 'receiveSnapshot'; readonly replyId: number }
   /** Entries up to `index` may be applied. */
   | { readonly kind: 'commit'; readonly index: number }
   | { readonly kind: 'role'; readonly role: Role; readonly term: number; readonly leader: string }
   | { readonly kind: 'accepted'; readonly id: number; readonly index: number }
   | { readonly kind: 'refused'; readonly id: number; readonly reason: Refusal }
-  /** A `verify` or `transfer` came true; for `verify`, what was committed by then is in `index`. */
+  /** A `verify` or `transfer` succeeded. For `verify`, `index` is the commit index at that time. */
   | { readonly kind: 'done'; readonly id: number; readonly index: number };

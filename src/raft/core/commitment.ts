@@ -1,7 +1,7 @@
 /**
- * When is an entry safe? When a majority of voters has it on the disk, and it is of the leader's own term: an older
- * entry that a majority has may still be overwritten by a leader of a term in between (the Raft paper, §5.4.2), so it
- * becomes safe only with a newer one behind it.
+ * Computes the commit index. An entry is committed when it is durable on a majority of voters and belongs to the
+ * leader's current term. An older entry on a majority can still be overwritten by a leader of an intermediate term
+ * (Raft paper, §5.4.2), so it is committed only together with a later entry.
  */
 import { quorumOf } from '../configuration.ts';
 

@@ -1,6 +1,6 @@
 /**
- * The configurations that may still matter: the last committed one, and what the log holds behind it. Storing an entry
- * brings a configuration into force, cutting the log takes it back.
+ * Tracks the last committed configuration and any later one in the log. A configuration takes effect when its entry is
+ * stored and is rolled back when the log is truncated.
  */
 import { invariant } from '../../lib/index.ts';
 import { type Configuration, emptyConfiguration } from '../configuration.ts';
@@ -12,14 +12,14 @@ export interface IndexedConfiguration {
 }
 
 export class ConfigurationHistory {
-  /** Ascending; the first is the last one that is committed, or none at all. Never empty. */
+  /** Sorted by index and never empty. The first element is the last committed configuration, or the empty one. */
   #known: IndexedConfiguration[];
 
   constructor(committed: IndexedConfiguration = { index: 0, configuration: emptyConfiguration }) {
     this.#known = [committed];
   }
 
-  /** What is in force. */
+  /** The configuration in effect. */
   get latest(): IndexedConfiguration {
     return this.#known.at(-1)!;
   }
@@ -34,7 +34,7 @@ export class ConfigurationHistory {
 
   stored(index: number, configuration: Configuration): void {
     invariant(index > this.latest.index, `configuration ${index} does not follow ${this.latest.index}`);
-    // A leader stores the next one only when the last one is committed.
+    // A leader stores a new configuration only after the previous one is committed.
     this.#known = [this.latest, { index, configuration }];
   }
 

@@ -1,7 +1,7 @@
 /**
- * One server's part in consensus, as a machine: an event and the time go in, a list of things to do comes out. It knows
- * terms and indexes only; contents of entries, the disk and the network are the driver's. The rules are those of
- * hashicorp/raft 1.1, so that its servers and ours elect and follow each other.
+ * The Raft algorithm as a deterministic state machine: it takes an event and the current time and returns a list of
+ * actions. It tracks only terms and indexes, and the driver handles entry contents, the disk and the network. The rules
+ * match hashicorp/raft 1.1, so Consul and Portolan servers can share a cluster.
  */
 import type { Random } from '../../interfaces/index.ts';
 import {
@@ -37,13 +37,13 @@ import { randomTimeout } from './random-timeout.ts';
 import { Follower } from './replication.ts';
 import { Verification } from './verify-leader.ts';
 
-/** Membership changes that may wait for the one before them. */
+/** The maximum number of queued membership changes. */
 const waitingChangesMax = 64;
 
-/** The rules whose loss the simulation must notice; only its tests put others in their place. */
+/** Safety rules that tests replace with faulty versions, to prove that the simulation detects the violations. */
 export interface SafetyRules {
   commitIndexFor(matches: readonly number[], ownTermStart: number, current: number): number;
-  /** Whether a message of `term` is to be refused. */
+  /** Returns whether a message with `term` must be rejected. */
   isStale(term: number, currentTerm: number): boolean;
 }
 
@@ -51,7 +51,7 @@ const safetyRules: SafetyRules = { commitIndexFor, isStale: (term, currentTerm) 
 
 export interface RaftCoreOptions {
   readonly id: string;
-  /** `ip:port` of this server, as the others know it. */
+  /** The advertised `ip:port` of this server. */
   readonly address: string;
   readonly timing: RaftOptions;
   readonly random: Random;
@@ -63,7 +63,7 @@ export interface RaftCoreOptions {
   /** Entries on the disk, ascending. */
   readonly log: Iterable<Pick<LogEntry, 'Index' | 'Term' | 'Type' | 'Data'>>;
   readonly nowMs: number;
-  /** Whether the server with this id knows pre-votes; those of Consul 1.8 do not. */
+  /** Returns whether the server with this ID supports pre-vote. Consul 1.8 servers do not. */
   readonly speaksPreVote?: (id: string) => boolean;
   readonly rules?: SafetyRules;
 }
@@ -103,9 +103,9 @@ interface WaitingChange {
   readonly prevIndex: number;
 }
 
-/** What only a leader has. */
+/** The state that exists only while this server is the leader. */
 interface Leadership {
-  /** Index of its first entry, the no-op. */
+  /** The index of the no-op entry that starts the term. */
   readonly start: number;
   readonly followers: Map<string, Follower>;
   readonly verification: Verification;
@@ -127,7 +127,7 @@ export class RaftCore {
   readonly #configurations: ConfigurationHistory;
   readonly #pending = new Map<number, Pending>();
   #hard: HardState;
-  /** Number of the write that makes the newest term durable. */
+  /** The sequence number of the write that persists the current term. */
   #hardSequence = 0;
   #role: Role = 'follower';
   #leader = '';
@@ -190,18 +190,19 @@ export class RaftCore {
   get committedConfiguration(): IndexedConfiguration {
     return this.#configurations.committed;
   }
-  /** When a follower last heard from its leader, monotonic ms. */
+  /** The time of the last contact with the leader, in monotonic ms. */
   get lastContactMs(): number {
     return this.#lastContactMs;
   }
-  /** The term of an entry, while it is known. */
+  /** Returns the term of an entry, or undefined if it is not in the log. */
   termOf(index: number): number | undefined {
     return this.#terms.term(index);
   }
 
   /**
-   * Until when no majority can have given this leader up, monotonic ms. Followers wait longer than its lease lasts; half of
-   * the difference is for clocks that do not run alike. A tick is due before that.
+   * The time until which no majority can have abandoned this leader, in monotonic ms. The followers' heartbeat timeout
+   * is longer than the lease, and half of the difference is reserved for clock drift. A tick is always due before this
+   * time.
    */
   get safeUntilMs(): number {
     const { heartbeatTimeoutMs, leaderLeaseMs } = this.#timing;
@@ -221,7 +222,7 @@ export class RaftCore {
     return due;
   }
 
-  /** @returns what to do, in order. */
+  /** @returns The actions to perform, in order. */
   step(event: RaftEvent, nowMs: number): readonly Action[] {
     this.#nowMs = Math.max(this.#nowMs, nowMs);
     this.#actions = [];
@@ -304,7 +305,7 @@ export class RaftCore {
     }
     const { configuration } = this.#configurations.latest;
     const self = serverById(configuration, this.id);
-    // Without a configuration there is nobody to ask; a server that was taken out stays quiet.
+    // A server without a configuration, or one that is no longer a voter, does not start elections.
     if (configuration.Servers.length === 0 || self === undefined || !isVoter(self)) {
       this.#electionDueMs = this.#nowMs + randomTimeout(heartbeatTimeoutMs, this.#random);
       if (this.#leader !== '') this.#becomeFollower('');
@@ -314,7 +315,7 @@ export class RaftCore {
     else this.#campaign(false);
   }
 
-  /** The only voter has nobody to wait for. */
+  /** Returns whether this server is the only voter, which can elect itself without waiting. */
   #isAlone(): boolean {
     const voters = votersOf(this.#configurations.latest.configuration);
     return voters.length === 1 && voters[0]!.ID === this.id;
@@ -330,7 +331,7 @@ export class RaftCore {
     return votersOf(this.#configurations.latest.configuration).filter(({ ID }) => ID !== this.id);
   }
 
-  /** Pre-votes say something only when enough voters know them. */
+  /** A pre-vote is useful only if at least one other voter supports it. */
   #asksBeforeVoting(): boolean {
     return this.#otherVoters().some(({ ID }) => this.#speaksPreVote(ID));
   }
@@ -345,7 +346,7 @@ export class RaftCore {
     const { last } = this.#terms;
     for (const { ID, Address } of this.#otherVoters()) {
       if (!this.#speaksPreVote(ID)) {
-        // It would say yes to an older server's kind of question too.
+        // A voter without pre-vote support counts as granting it, which leaves the decision to the real vote.
         tally.grant(ID);
         continue;
       }
@@ -409,7 +410,7 @@ export class RaftCore {
     this.#replicate(this.#leadership);
   }
 
-  /** Steps down, or stays follower under another leader. The caller has raised the term if it must be. */
+  /** Steps down or switches to another leader. The caller must have updated the term if necessary. */
   #becomeFollower(leader: string): void {
     const was = this.#role;
     const leadership = this.#leadership;
@@ -439,13 +440,13 @@ export class RaftCore {
     }
   }
 
-  /** Takes over a higher term: whatever we were, we follow now. */
+  /** Adopts the term if it is higher, and becomes a follower. */
   #adoptTerm(term: number, leader: string): void {
     if (term > this.term) this.#save({ ...this.#hard, currentTerm: term });
     this.#becomeFollower(leader);
   }
 
-  // --- requests of others -------------------------------------------------------------------------------------------
+  // --- incoming requests --------------------------------------------------------------------------------------------
 
   #receive(replyId: number, message: Extract<RaftEvent, { kind: 'request' }>['message']): void {
     switch (message.rpc) {
@@ -520,7 +521,7 @@ export class RaftCore {
       const message = { rpc: 'appendEntries', response: { ...response, Term: this.term } } as const;
       this.#actions.push({ kind: 'replyError', replyId, error, message });
     };
-    // Neither can come from a server that keeps the rules, but this server has done no wrong: it goes on.
+    // A correct peer never sends such a request. The fault is not local, so this server rejects it and keeps running.
     if (this.#role === 'leader' && request.Term === this.term) {
       refuse(`two leaders in term ${request.Term}: this server and ${request.Leader}`);
       return;
@@ -529,7 +530,7 @@ export class RaftCore {
       this.#adoptTerm(request.Term, request.Leader);
     }
     if (isHeartbeat(request)) {
-      // Does not wait for entries on their way to the disk: only for the term, if that is new.
+      // A heartbeat response waits only for a new term to be persisted, not for pending log writes.
       this.#lastContactMs = this.#nowMs;
       reply(true, false, this.#hardSequence);
       return;
@@ -551,12 +552,17 @@ export class RaftCore {
     reply(true, false, through <= this.#durability.durableIndex ? this.#hardSequence : this.#durability.issued);
   }
 
-  /** Whether our log holds the leader's entry `position`. What is compacted is committed, and so agreed on. */
+  /**
+   * Returns whether the local log contains the leader's entry at `position`. Compacted entries are committed, so they
+   * match.
+   */
   #agreesOn(position: LogPosition): boolean {
     return position.index < this.#terms.firstIndex - 1 || this.#terms.term(position.index) === position.term;
   }
 
-  /** Takes over the entries we lack; what contradicts them goes. @returns why not, when it is committed. */
+  /**
+   * Appends the missing entries and truncates conflicting ones. @returns An error text if a committed entry conflicts.
+   */
   #store(entries: readonly LogEntry[]): string | undefined {
     const missing = entries.findIndex(
       ({ Index, Term }) => Index >= this.#terms.firstIndex && this.#terms.term(Index) !== Term,
@@ -621,7 +627,7 @@ export class RaftCore {
       this.#snapshot = position;
       const configuration = { index: event.configurationIndex, configuration: event.configuration };
       if (this.#terms.term(position.index) === position.term) {
-        // Our log goes on where the snapshot ends.
+        // The local log contains the snapshot's last entry, so the entries after it are kept.
         if (this.#configurations.latest.index <= position.index) this.#configurations.installed(configuration);
         else this.#configurations.committedThrough(position.index);
         this.#compact();
@@ -645,7 +651,7 @@ export class RaftCore {
     this.#compact();
   }
 
-  /** Entries behind a snapshot go, except some for followers that are a little behind. */
+  /** Removes the entries covered by the snapshot, but keeps `trailingLogs` entries for followers that lag slightly. */
   #compact(): void {
     const through = Math.min(this.#snapshot.index, this.#terms.last.index - this.#timing.trailingLogs);
     if (through < this.#terms.firstIndex) return;
@@ -690,7 +696,7 @@ export class RaftCore {
     this.#actions.push({ kind: 'refused', id, reason });
   }
 
-  // --- answers of others --------------------------------------------------------------------------------------------
+  // --- responses ----------------------------------------------------------------------------------------------------
 
   #responded(requestId: number, message: RaftResponse, sentIndex: number | undefined): void {
     const pending = this.#pending.get(requestId);
@@ -734,7 +740,7 @@ export class RaftCore {
     if (this.#leadership !== undefined) this.#replicate(this.#leadership);
   }
 
-  /** Leadership under which `pending` was sent, if it still holds and the follower is still one. */
+  /** Returns the leader state if the term of `pending` is still current and its follower is still tracked. */
   #leadershipOf(pending: Pending): Leadership | undefined {
     const leadership = this.#leadership;
     if (leadership === undefined || pending.term !== this.term) return undefined;
@@ -798,13 +804,13 @@ export class RaftCore {
     );
   }
 
-  /** Why nothing may be proposed now. */
+  /** Returns the reason why proposals are currently rejected, if any. */
   #proposalRefusal(): Refusal | undefined {
     const leadership = this.#leadership;
     if (leadership === undefined) return 'not leader';
     if (leadership.transfer !== undefined) return 'leadership transfer in progress';
     if (leadership.restoring) return 'restore in progress';
-    // A leader that took itself out leads on until that is committed, but takes nothing new.
+    // A leader that removed itself keeps leading until the change is committed, but accepts no new proposals.
     if (serverById(this.#configurations.latest.configuration, this.id) === undefined) return 'leadership lost';
     return undefined;
   }
@@ -821,7 +827,7 @@ export class RaftCore {
     this.#replicate(this.#leadership!);
   }
 
-  /** Sends every follower what it may get now. */
+  /** Sends each follower the heartbeats and entries that are due. */
   #replicate(leadership: Leadership): void {
     for (const follower of leadership.followers.values()) {
       this.#heartbeat(leadership, follower);
@@ -923,7 +929,10 @@ export class RaftCore {
     this.#replicate(leadership);
   }
 
-  /** Answers what a majority vouched for, once an entry of our own term shows what is committed. */
+  /**
+   * Completes the leadership checks that a majority has confirmed. The commit index is reliable only after an entry of
+   * the current term is committed.
+   */
   #settleQuestions(leadership: Leadership): void {
     if (this.#commitIndex < leadership.start) return;
     const { configuration } = this.#configurations.latest;
@@ -951,7 +960,7 @@ export class RaftCore {
     this.#continueChanges(leadership);
   }
 
-  /** One change at a time, and only once an entry of our own term is committed. */
+  /** Starts queued changes one at a time, and only after an entry of the current term is committed. */
   #continueChanges(leadership: Leadership): void {
     while (
       this.#configurations.latestIsCommitted &&
@@ -982,14 +991,14 @@ export class RaftCore {
     }
     this.#actions.push({ kind: 'accepted', id, index: this.#terms.last.index + 1 });
     this.#appendOwn([{ type: logTypes.configuration, data: encodeConfiguration(changed), extensions: null }]);
-    // Whoever leaves gets the entry that says so, as far as one attempt goes.
+    // Replicate before updating the followers, so that a removed server gets one attempt at receiving its removal.
     this.#replicate(leadership);
     this.#followConfiguration(leadership);
     this.#replicate(leadership);
     this.#updateCommit(leadership);
   }
 
-  /** Brings the followers in line with the configuration in force. */
+  /** Adds and removes followers to match the latest configuration. */
   #followConfiguration(leadership: Leadership): void {
     const { Servers } = this.#configurations.latest.configuration;
     for (const { ID, Address } of Servers) {
@@ -1025,7 +1034,7 @@ export class RaftCore {
     this.#replicate(leadership);
   }
 
-  /** Tells the target to stand for election as soon as it has everything. */
+  /** Sends TimeoutNow to the transfer target as soon as its log is up to date. */
   #continueTransfer(leadership: Leadership): void {
     const { transfer } = leadership;
     if (transfer === undefined || transfer.told) return;
@@ -1068,7 +1077,9 @@ export class RaftCore {
     this.#actions.push({ kind: 'accepted', id, index: Math.max(this.#terms.last.index, archiveIndex) + 1 });
   }
 
-  /** The snapshot takes the place of the whole log; followers find theirs too short and get it. */
+  /**
+   * The snapshot replaces the whole log. The followers' logs are then too short, so the leader sends them the snapshot.
+   */
   #endRestore(position: LogPosition | undefined): void {
     const leadership = this.#leadership;
     if (leadership === undefined) return;

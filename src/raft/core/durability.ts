@@ -1,10 +1,10 @@
 /**
- * Persist before you promise. Everything that must reach the disk gets a number in order; an answer that depends on it
- * waits until that number and all before it are on the disk. Also knows how far the log is durable, which is what a
- * server may count for itself when it counts who has an entry.
+ * Tracks which writes are durable. Each write gets a sequence number, and a response that depends on it is held until
+ * that write and all earlier ones have completed. The class also tracks the durable end of the log, which the leader
+ * uses as its own match index.
  */
 
-/** Writes in progress; `logEnd` is the last entry the log will have durable with it, undefined when it is no log write. */
+/** A write in progress. `logEnd` is the last index that it makes durable, or undefined if it does not write the log. */
 interface Pending {
   readonly sequence: number;
   logEnd: number | undefined;
@@ -17,7 +17,7 @@ export class Durability<Held> {
   #durableIndex: number;
   #held: { readonly after: number; readonly what: Held }[] = [];
 
-  /** @param durableIndex last entry that is on the disk at the start. */
+  /** @param durableIndex The last index that is on disk at startup. */
   constructor(durableIndex: number) {
     this.#durableIndex = durableIndex;
   }
@@ -27,7 +27,7 @@ export class Durability<Held> {
     return this.#durableIndex;
   }
 
-  /** Number of the newest write. */
+  /** The sequence number of the latest write. */
   get issued(): number {
     return this.#issued;
   }
@@ -38,19 +38,19 @@ export class Durability<Held> {
     return oldest === undefined || oldest.sequence > sequence;
   }
 
-  /** A write of something else than the log begins. @returns its number. */
+  /** Registers a write that does not affect the log. @returns Its sequence number. */
   issue(): number {
     this.#pending.push({ sequence: ++this.#issued, logEnd: undefined });
     return this.#issued;
   }
 
-  /** A write that makes the log end at `logEnd` begins. */
+  /** Registers an append after which the log ends at `logEnd`. */
   issueAppend(logEnd: number): number {
     this.#pending.push({ sequence: ++this.#issued, logEnd });
     return this.#issued;
   }
 
-  /** A write that cuts the log off behind `logEnd` begins; what was cut no longer counts. */
+  /** Registers a truncation after `logEnd`. The removed entries no longer count as durable. */
   issueCut(logEnd: number): number {
     this.#durableIndex = Math.min(this.#durableIndex, logEnd);
     for (const pending of this.#pending) {
@@ -59,19 +59,19 @@ export class Durability<Held> {
     return this.issueAppend(logEnd);
   }
 
-  /** The log was replaced by a snapshot up to `index`, which is on the disk. */
+  /** Registers the replacement of the log by a durable snapshot at `index`. */
   issueReset(index: number): number {
     const sequence = this.issueCut(0);
     this.#pending.at(-1)!.logEnd = index;
     return sequence;
   }
 
-  /** Keeps `what` until the write `after` and all before it are done. */
+  /** Defers an item until the write `after` and all earlier writes have completed. */
   hold(after: number, what: Held): void {
     this.#held.push({ after, what });
   }
 
-  /** The write `sequence` is on the disk. @returns what waited for it, oldest first. */
+  /** Marks a write as durable. @returns The deferred items that are now released, oldest first. */
   complete(sequence: number): readonly Held[] {
     this.#done.add(sequence);
     while (this.#pending.length > 0 && this.#done.delete(this.#pending[0]!.sequence)) {

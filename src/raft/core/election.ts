@@ -1,17 +1,17 @@
 /**
- * Who may lead: a server that a majority of voters voted for in a term, each voting once a term and only for a log that
- * holds all that theirs holds. A server that hears its leader answers nobody else, so that one which lost touch cannot
- * disturb the others.
+ * The voting rules. A leader needs the votes of a majority of voters. Each voter votes once per term, and only for a
+ * candidate whose log is at least as up to date as its own. A server that has a leader rejects other candidates, so
+ * that a partitioned server cannot disrupt the cluster.
  */
 import { type Configuration, isVoter, quorumOf, serverById, votersOf } from '../configuration.ts';
 import type { LogPosition } from '../log-entry.ts';
 import type { RequestPreVoteRequest, RequestVoteRequest } from '../messages.ts';
 import type { HardState } from '../storage/stores.ts';
 
-/** What a server knows when it is asked for its vote. */
+/** The local state that a vote decision depends on. */
 export interface Elector {
   readonly hard: HardState;
-  /** Address of the leader it hears; "" when none. */
+  /** The address of the current leader, or "" if there is none. */
   readonly leader: string;
   readonly last: LogPosition;
   readonly configuration: Configuration;
@@ -19,11 +19,14 @@ export interface Elector {
 
 export interface VoteVerdict {
   readonly granted: boolean;
-  /** Whether the server takes over the request's term. */
+  /** Whether the server adopts the term of the request. */
   readonly adoptTerm: boolean;
 }
 
-/** The rules in the order of hashicorp/raft: the first that refuses decides, also about the term. */
+/**
+ * Applies the rules in the same order as hashicorp/raft. The first rejecting rule also decides whether the term is
+ * adopted.
+ */
 export function judgeVote(elector: Elector, request: RequestVoteRequest): VoteVerdict {
   if (elector.leader !== '' && elector.leader !== request.Candidate && !request.LeadershipTransfer) {
     return { granted: false, adoptTerm: false };
@@ -36,7 +39,7 @@ export function judgeVote(elector: Elector, request: RequestVoteRequest): VoteVe
   return { granted: isUpToDate(request, elector.last), adoptTerm };
 }
 
-/** Whether the server would vote for the sender. Nothing is stored whatever the verdict. */
+/** Returns whether the server would vote for the sender. A pre-vote never changes persistent state. */
 export function judgePreVote(elector: Elector, request: RequestPreVoteRequest): boolean {
   if (elector.leader !== '' && elector.leader !== request.Addr) return false;
   if (request.Term < elector.hard.currentTerm) return false;

@@ -1,21 +1,21 @@
 /**
- * A leader cut off from the others must notice: it steps down when no majority answered it within the lease. That
- * bounds how long two servers both believe they lead; it is no licence to read (see verify-leader.ts).
+ * Checks the leader lease. A leader steps down if no majority has responded within the lease, which bounds how long two
+ * servers can both consider themselves leader. The lease is not sufficient for consistent reads (see verify-leader.ts).
  */
 import { quorumOf } from '../configuration.ts';
 
-/** Never look more often than this, ms. */
+/** The minimum interval between lease checks, in ms. */
 const checkIntervalMsMin = 10;
 
 export interface LeaseState {
   readonly held: boolean;
-  /** When to look again, ms from now. */
+  /** The time until the next check, in ms. */
   readonly checkInMs: number;
 }
 
 /**
- * @param ages ms since each other voter last answered.
- * @param selfVotes whether the leader is a voter itself.
+ * @param ages The time since each other voter last responded, in ms.
+ * @param selfVotes Whether the leader is a voter itself.
  */
 export function leaseState(ages: readonly number[], selfVotes: boolean, leaseMs: number): LeaseState {
   const voters = ages.length + (selfVotes ? 1 : 0);

@@ -1,6 +1,6 @@
 /**
- * The term of every entry in the log, which is all that the rules of consensus ask about an entry. Terms only grow, so
- * a list of where each one begins is enough, however long the log.
+ * Stores the term of every log entry, which is all that the Raft rules need to know about an entry. Terms never
+ * decrease, so storing the first index of each term is enough for a log of any length.
  */
 import { invariant } from '../../lib/index.ts';
 import { logStart, type LogPosition } from '../log-entry.ts';
@@ -11,12 +11,12 @@ interface Run {
 }
 
 export class LogTerms {
-  /** The entry before the first one we hold: its term is known, its content is gone. */
+  /** The position before the first retained entry. Only its term is still known. */
   #base: LogPosition = logStart;
   #runs: Run[] = [];
   #lastIndex = 0;
 
-  /** Index of the first entry held, or of the one that would be. */
+  /** The index of the first retained entry, or of the next entry if the log is empty. */
   get firstIndex(): number {
     return this.#base.index + 1;
   }
@@ -39,14 +39,14 @@ export class LogTerms {
     this.#lastIndex = index;
   }
 
-  /** Forgets the entry `index` and all behind it. */
+  /** Removes the entry at `index` and all later entries. */
   truncateFrom(index: number): void {
     invariant(index > this.#base.index, `cannot cut the log at ${index}: it starts at ${this.firstIndex}`);
     this.#lastIndex = Math.min(this.#lastIndex, index - 1);
     while (this.#runs.length > 0 && this.#runs.at(-1)!.first > this.#lastIndex) this.#runs.pop();
   }
 
-  /** Forgets the entries up to `index`, except the last one's term. */
+  /** Removes the entries up to and including `index`, but keeps the term of that entry. */
   compactThrough(index: number): void {
     if (index <= this.#base.index) return;
     const term = this.term(index);
@@ -56,7 +56,7 @@ export class LogTerms {
     if (this.#lastIndex === index) this.#runs = [];
   }
 
-  /** Starts over behind `position`. */
+  /** Clears the log so that it continues after `position`. */
   reset(position: LogPosition): void {
     this.#base = position;
     this.#runs = [];

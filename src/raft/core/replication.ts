@@ -1,15 +1,17 @@
 /**
- * What a leader knows about one follower's log, and when it may send it more. It starts with a guess and probes
- * backwards, one request at a time, until the logs agree; then it streams, several requests in flight. A failed
- * request waits longer each time before it is tried again.
+ * The leader's replication state for one follower. The leader starts from its own log end and probes backwards, one
+ * request at a time, until the logs match. It then pipelines requests. Failed requests are retried with exponential
+ * backoff.
  */
 import type { Random } from '../../interfaces/index.ts';
 import { randomTimeout } from './random-timeout.ts';
 
-/** Requests in flight while streaming; enough to hide a round trip, few enough to bound memory. */
+/**
+ * The maximum number of pipelined requests. It is large enough to hide a round trip and small enough to bound memory.
+ */
 const pipelineMax = 32;
 
-/** A failed request waits 10 ms · 2^(n−2) from the third failure on, up to n = 12. */
+/** From the third consecutive failure on, the backoff is 10 ms · 2^(n−2), with n capped at 12. */
 const backoffBaseMs = 10;
 const backoffFreeFailures = 2;
 const backoffFailuresMax = 12;
@@ -24,15 +26,15 @@ export class Follower {
   address: string;
   /** The next entry to send. */
   nextIndex: number;
-  /** The last entry known to be on its disk. */
+  /** The last index that is known to be durable on the follower. */
   matchIndex = 0;
-  /** When the newest request that it answered was sent, ms. */
+  /** The send time of the latest request that the follower responded to, in ms. */
   lastContactMs: number;
   streaming = false;
   inFlight = 0;
   snapshotInFlight = false;
   heartbeatInFlight = false;
-  /** When the commit index is to be told again, ms. */
+  /** When the commit index must be sent again, in ms. */
   keepaliveDueMs: number;
   heartbeatDueMs: number;
   #failures = 0;
@@ -59,7 +61,7 @@ export class Follower {
     return !this.heartbeatInFlight && nowMs >= this.#heartbeatRetryAtMs;
   }
 
-  /** It has everything up to `index`. */
+  /** Records that the follower has all entries up to `index`. */
   accepted(index: number): void {
     this.matchIndex = Math.max(this.matchIndex, index);
     this.nextIndex = Math.max(this.nextIndex, this.matchIndex + 1);
@@ -68,19 +70,19 @@ export class Follower {
     this.#retryAtMs = 0;
   }
 
-  /** Its log differs before `prevIndex + 1` and ends at `lastLog`. */
+  /** Records that the follower's log does not match at `prevIndex` and ends at `lastLog`. */
   rejected(prevIndex: number, lastLog: number, noBackoff: boolean, nowMs: number): void {
-    // Answers to what was streamed behind the first refusal come late: they may only lower the guess.
+    // Responses to requests pipelined after the first rejection arrive late, so they may only lower the next index.
     this.nextIndex = Math.max(1, Math.min(this.nextIndex, prevIndex, lastLog + 1));
     this.streaming = false;
     this.#failures = noBackoff ? 0 : this.#failures + 1;
     this.#retryAtMs = nowMs + backoffMs(this.#failures);
   }
 
-  /** A request got no answer: what was in flight behind it is in doubt. */
+  /** Records a request without a response. The requests pipelined after it may have been lost too. */
   failed(nowMs: number): void {
     this.nextIndex = this.matchIndex + 1;
-    // Of many that were in flight together, the first and the last one count.
+    // When a whole pipeline fails, only its first and last request count as failures.
     if (this.streaming || this.inFlight === 0) this.#failures++;
     this.streaming = false;
     this.#retryAtMs = nowMs + backoffMs(this.#failures);

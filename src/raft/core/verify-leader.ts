@@ -1,6 +1,6 @@
 /**
- * A consistent read asks: am I still the leader, now? Proof is a majority that answered a heartbeat sent after the
- * question. Questions that come while heartbeats are on the way share the next ones.
+ * Confirms leadership for consistent reads. A check succeeds when a majority has responded to a heartbeat that was sent
+ * after the check began. Checks that arrive while heartbeats are in flight share the next round of heartbeats.
  */
 import { quorumOf } from '../configuration.ts';
 
@@ -12,15 +12,15 @@ interface Question {
 export class Verification {
   #asked = 0;
   #questions: Question[] = [];
-  /** For each voter, the newest question that a heartbeat it answered was sent after. */
+  /** For each voter, the latest check round that it has confirmed. */
   readonly #answered = new Map<string, number>();
 
-  /** Number of the newest question: what a heartbeat sent now answers. */
+  /** The latest check round, which a heartbeat sent now would confirm. */
   get newest(): number {
     return this.#asked;
   }
 
-  /** Whether `voter` should get a heartbeat for a question it has not answered yet. */
+  /** Returns whether `voter` needs a heartbeat to confirm a pending check. */
   wants(voter: string): boolean {
     return this.#questions.length > 0 && (this.#answered.get(voter) ?? 0) < this.#asked;
   }
@@ -29,14 +29,14 @@ export class Verification {
     this.#questions.push({ id, number: ++this.#asked });
   }
 
-  /** `voter` answered a heartbeat that was sent when `number` was the newest question. */
+  /** Records that `voter` responded to a heartbeat that was sent in the given round. */
   answer(voter: string, number: number): void {
     this.#answered.set(voter, Math.max(number, this.#answered.get(voter) ?? 0));
   }
 
   /**
-   * Takes out the questions that a majority answered.
-   * @param others ids of the other voters.
+   * Removes and returns the checks that a majority has confirmed.
+   * @param others The IDs of the other voters.
    */
   takeProven(others: readonly string[], selfVotes: boolean): readonly number[] {
     const voters = others.length + (selfVotes ? 1 : 0);
@@ -48,7 +48,7 @@ export class Verification {
     return proven.map(({ id }) => id);
   }
 
-  /** Takes out all questions: leadership is lost. */
+  /** Removes and returns all pending checks. It is called when leadership is lost. */
   takeAll(): readonly number[] {
     const all = this.#questions.map(({ id }) => id);
     this.#questions = [];

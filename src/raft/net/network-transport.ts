@@ -1,7 +1,7 @@
 /**
- * Requests between servers over streams. Nothing says which answer belongs to which request but their order, so a
- * connection is a queue. Each peer gets two: one for entries, where many requests are on the way at once, and one for
- * heartbeats and votes, which must not wait behind entries. A snapshot gets its own.
+ * Sends Raft RPCs over streams. Responses carry no ID and are matched to requests by order. Each peer gets two
+ * connections: a pipelined one for entries, and one for heartbeats and votes, which must not queue behind entries. Each
+ * snapshot uses a separate connection.
  */
 import { MsgpackStream } from '../../codec/msgpack/index.ts';
 import type { Clock, Logger, Stream, Timer } from '../../interfaces/index.ts';
@@ -16,16 +16,16 @@ import {
 import type { RaftAnswer, RaftPeer, RaftTransport, SnapshotBody } from './transport.ts';
 import { decodeAnswer, encodeRequest, type RaftRpc } from './wire.ts';
 
-/** A connection nobody used for this long is closed: its peer may be gone for good. */
+/** An idle connection is closed after this time, because its peer may have been removed. */
 const idleMs = 30_000;
 
-/** Answers are small. */
+/** The size limit of a response. Real responses are much smaller. */
 const answerBytesMax = 1024 * 1024;
 
 export interface NetworkTransportOptions {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Opens a stream to a peer's raft, past the first byte of the port. */
+  /** Opens a stream to a peer's Raft endpoint, with the protocol selector byte already sent. */
   readonly dial: (peer: RaftPeer) => Promise<Stream>;
 }
 
@@ -60,7 +60,7 @@ export class NetworkTransport implements RaftTransport {
     this.#handler = handler;
   }
 
-  /** Takes a stream that a peer opened, past the first byte of the port. */
+  /** Serves a stream that a peer opened, after its protocol selector byte has been read. */
   accept(stream: Stream): void {
     if (this.#closed || this.#handler === undefined) {
       stream.destroy();
@@ -114,7 +114,7 @@ export class NetworkTransport implements RaftTransport {
     try {
       const timeoutMs = requestTimeoutMs * Math.max(1, body.size / snapshotBytesPerTimeout);
       const answer = lane.call(request, timeoutMs);
-      // An answer before the end of the body is a refusal; it says why.
+      // A response that arrives before the body is complete is a rejection and contains the reason.
       await Promise.race([lane.sendBody(body.pieces), answer]);
       return await answer;
     } finally {
@@ -131,7 +131,7 @@ interface Call {
   readonly reject: (error: Error) => void;
 }
 
-/** One connection to a peer, dialled when it is needed, and the requests on it that wait for their answers. */
+/** A lazily dialled connection to a peer, with the queue of requests that await responses. */
 class Lane {
   readonly #options: NetworkTransportOptions;
   readonly #peer: RaftPeer;
@@ -140,7 +140,7 @@ class Lane {
   #unsent: Uint8Array[] = [];
   #calls: Call[] = [];
   #answers = new MsgpackStream(answerBytesMax);
-  /** The first of the two values of an answer. */
+  /** A response consists of two msgpack values. This holds the first one, the error text. */
   #error: Uint8Array | undefined;
   #timer: Timer | undefined;
   #drained: (() => void) | undefined;
@@ -160,7 +160,7 @@ class Lane {
     });
   }
 
-  /** Writes the body of a snapshot behind its request, as fast as the peer takes it. */
+  /** Writes a snapshot body after its request and respects backpressure. */
   async sendBody(pieces: AsyncIterable<Uint8Array>): Promise<void> {
     await this.#dialling;
     for await (const piece of pieces) {
@@ -205,7 +205,7 @@ class Lane {
       this.#break(error as Error);
     } finally {
       this.#dialling = undefined;
-      // Asked again while the last dial came to nothing.
+      // A new request arrived while the previous dial was being abandoned.
       if (this.#stream === undefined && this.#unsent.length > 0) this.#dialling = this.#dial();
     }
   }
@@ -236,7 +236,7 @@ class Lane {
     }
   }
 
-  /** Looks after the oldest request, or after a connection that nobody uses. */
+  /** Sets the timer to the deadline of the oldest request, or to the idle timeout if there is none. */
   #watch(): void {
     const { clock } = this.#options;
     this.#timer?.cancel();
@@ -249,7 +249,7 @@ class Lane {
     });
   }
 
-  /** Gives the connection up; the next request dials again. */
+  /** Closes the connection and rejects its pending requests. The next request dials again. */
   #break(error: Error): void {
     this.#timer?.cancel();
     const calls = this.#calls;

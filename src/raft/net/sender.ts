@@ -1,6 +1,6 @@
 /**
- * Requests to other servers. The core names entries and snapshots; here they are read, and requests to one server leave
- * in the order in which the core made them, however long reading takes.
+ * Sends the core's outgoing requests. It reads the referenced entries and snapshots from the stores, and preserves the
+ * order of the entries sent to each server regardless of how long the reads take.
  */
 import type { Logger } from '../../interfaces/index.ts';
 import { encodeConfiguration, encodePeers } from '../configuration.ts';
@@ -17,19 +17,19 @@ import { type RaftPeer, type RaftTransport, UnsupportedRequest } from './transpo
 const entriesBytesMax = 48 * 1024 * 1024;
 
 export interface SenderOptions {
-  /** `ip:port` of this server, as the others know it. */
+  /** The advertised `ip:port` of this server. */
   readonly address: string;
   readonly log: LogStore;
   readonly snapshots: SnapshotStore;
   readonly transport: RaftTransport;
   readonly logger: Logger;
-  /** Tells the core what came of a request: exactly one `response` or `failed` each. */
+  /** Reports the outcome to the core, as exactly one `response` or `failed` event per request. */
   readonly tell: (event: RaftEvent) => void;
 }
 
 export class Sender {
   readonly #options: SenderOptions;
-  /** Of each server, the last request that had entries to read. */
+  /** For each server, the last request that had to read entries. The next such request waits for it. */
   readonly #reading = new Map<string, Promise<void>>();
   #isStopped = false;
 
@@ -73,7 +73,7 @@ export class Sender {
     }
   }
 
-  /** Nothing leaves any more. */
+  /** Stops sending requests. */
   stop(): void {
     this.#isStopped = true;
   }

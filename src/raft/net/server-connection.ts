@@ -1,6 +1,6 @@
 /**
- * The accepting end of a raft connection. Requests are handed on as they come, without waiting for the answers before
- * them, so that entries which arrive together are stored together; answers go back in the order of the requests.
+ * Serves an incoming Raft connection. Requests are dispatched on arrival without waiting for earlier responses, so that
+ * entries that arrive together are written together. Responses are sent in request order.
  */
 import { MsgpackStream } from '../../codec/msgpack/index.ts';
 import type { Clock, Logger, Stream, Timer } from '../../interfaces/index.ts';
@@ -10,23 +10,23 @@ import { requestProblem } from '../validate-request.ts';
 import type { RaftAnswer, SnapshotBody } from './transport.ts';
 import { decodeRequest, encodeAnswer, type RaftRpc, rpcOfType, versionRefusal } from './wire.ts';
 
-/** Time for one request and its answer. */
+/** The timeout of one request and its response. */
 export const requestTimeoutMs = 10_000;
 
-/** A snapshot gets that time for each of so many bytes. */
+/** A snapshot gets one request timeout for each block of this many bytes. */
 export const snapshotBytesPerTimeout = 256 * 1024;
 
-/** Of requests that have come in part, over all connections of one address: one of the largest. */
+/** The limit on partially received requests across all connections of one address. It equals the largest request. */
 export const unfinishedBytesMax = 64 * 1024 * 1024;
 
-/** A request is at most this long: 64 entries of the largest usual size fit twice. */
+/** The maximum request size, which is twice that of 64 entries of the largest usual size. */
 const requestBytesMax = 64 * 1024 * 1024;
 
-/** Requests without answer, and bytes of them; a peer that sends more waits. */
+/** The maximum number and total size of requests that await a response. Above either limit, reading pauses. */
 const unansweredMax = 128;
 const unansweredBytesMax = 64 * 1024 * 1024;
 
-/** Bytes of a snapshot read ahead of the disk. */
+/** The maximum number of snapshot bytes that are buffered ahead of the disk. */
 const aheadBytesMax = 4 * 1024 * 1024;
 
 export interface ServerConnectionOptions {
@@ -46,10 +46,10 @@ export class ServerConnection {
   #body: Body | undefined;
   #unanswered = 0;
   #unansweredBytes = 0;
-  /** Bytes of a request that has come in part, as far as the budget knows. */
+  /** The size of the partially received request, as last reported to the budget. */
   #unfinished = 0;
   #bodyTimer: Timer | undefined;
-  /** Settles when every answer so far was written. */
+  /** Settles when all responses so far have been written. */
   #answered: Promise<void> = Promise.resolve();
   #closed = false;
 
@@ -108,7 +108,7 @@ export class ServerConnection {
       const value = this.#values.next();
       if (value === undefined) return;
       if (this.#rpc === undefined) {
-        // Type bytes are small integers of msgpack, so the same cutter finds them.
+        // Type bytes are valid msgpack integers, so the msgpack stream parser yields them as values.
         this.#rpc = value.length === 1 ? rpcOfType(value[0]!) : undefined;
         if (this.#rpc === undefined) throw new Error(`unknown raft request ${value[0]}`);
         continue;
@@ -134,7 +134,7 @@ export class ServerConnection {
     this.#unansweredBytes += bytes;
     const handled: Promise<RaftAnswer | { readonly error: string; readonly message: null }> =
       refusal === undefined ? this.#options.handler(message, body) : Promise.resolve({ error: refusal, message: null });
-    // What a handler did not read of a body is read over, so that the next request is found.
+    // The unread part of a body is discarded so that the next request can be parsed.
     const answer = handled.finally(() => body?.discard());
     const before = this.#answered;
     this.#answered = (async () => {
@@ -144,7 +144,7 @@ export class ServerConnection {
         await before;
         if (!this.#closed) this.#stream.write(bytes);
       } catch {
-        // The server is shutting down, or the body broke off: the peer sees a closed connection, as with its own kind.
+        // The server is shutting down or the body was truncated. Close the connection, as hashicorp/raft does.
         this.close();
       } finally {
         this.#unanswered--;
@@ -154,7 +154,7 @@ export class ServerConnection {
     })();
   }
 
-  /** Bytes behind the body belong to the next request. */
+  /** Passes bytes to the snapshot body. Bytes after its end belong to the next request. */
   #feedBody(bytes: Uint8Array): void {
     const body = this.#body!;
     const rest = body.push(bytes);
@@ -164,7 +164,10 @@ export class ServerConnection {
     if (rest.length > 0) this.#values.push(rest);
   }
 
-  /** While one snapshot comes no other can be installed: it must keep the pace that its sender has to keep, too. */
+  /**
+   * Enforces the same minimum rate as the sender's timeout, because an incoming snapshot blocks the installation of any
+   * other.
+   */
   #watchBody(body: Body): void {
     const { missing } = body;
     this.#bodyTimer = this.#options.clock.after(requestTimeoutMs, () => {
@@ -174,7 +177,7 @@ export class ServerConnection {
     });
   }
 
-  /** The peer waits while too much is on its way here. */
+  /** Applies backpressure by pausing the stream while too much data is pending. */
   #regulate(): void {
     if (this.#closed) return;
     const isFull = this.#unanswered >= unansweredMax || this.#unansweredBytes >= unansweredBytesMax;
@@ -183,7 +186,7 @@ export class ServerConnection {
   }
 }
 
-/** The raw bytes of a snapshot as they come. */
+/** The streamed body of an incoming snapshot. */
 class Body implements SnapshotBody {
   readonly size: number;
   /** Resolves when all of it was received. */
@@ -208,7 +211,7 @@ class Body implements SnapshotBody {
     this.whole.catch(() => {});
   }
 
-  /** Bytes that have not come yet. */
+  /** The number of bytes that have not arrived yet. */
   get missing(): number {
     return this.#missing;
   }
@@ -221,7 +224,7 @@ class Body implements SnapshotBody {
     return this.#pieces.bytes;
   }
 
-  /** @returns what does not belong to it. */
+  /** @returns The bytes after the end of the body. */
   push(bytes: Uint8Array): Uint8Array {
     const mine = bytes.subarray(0, this.#missing);
     this.#missing -= mine.length;

@@ -1,20 +1,20 @@
-/** How servers reach each other, as the driver sees it; network-transport.ts speaks it over streams. */
+/** The transport interface of the Raft driver. network-transport.ts implements it over streams. */
 import type { RaftRequest, RaftResponse } from '../messages.ts';
 
-/** A server to talk to. */
+/** A remote Raft server. */
 export interface RaftPeer {
   readonly id: string;
-  /** `ip:port` of the configuration; where gossip knows a newer address for the id, that one is dialled. */
+  /** The `ip:port` in the configuration. If gossip has a newer address for the ID, that address is dialled instead. */
   readonly address: string;
 }
 
-/** State of a snapshot on its way: exactly `size` bytes. */
+/** The streamed state of a snapshot, exactly `size` bytes. */
 export interface SnapshotBody {
   readonly size: number;
   readonly pieces: AsyncIterable<Uint8Array>;
 }
 
-/** An answer; with `error` the request failed there, for a reason it tells. */
+/** A response with its error text. A non-empty `error` means that the request failed on the remote server. */
 export interface RaftAnswer {
   readonly error: string;
   readonly message: RaftResponse;
@@ -22,16 +22,17 @@ export interface RaftAnswer {
 
 export interface RaftTransport {
   /**
-   * Sends a request. Requests to one peer go out in the order of the calls, heartbeats beside the others.
-   * @throws Error no answer, or an answer with an error. UnsupportedRequest when the peer does not know it.
+   * Sends a request. Requests to one peer are sent in call order, except that heartbeats bypass entries.
+   * @throws Error if there is no response or it contains an error.
+   * @throws UnsupportedRequest if the peer does not support the request type.
    */
   call(to: RaftPeer, request: RaftRequest, body?: SnapshotBody): Promise<RaftResponse>;
-  /** Hands requests of others to `handler`; a body is only valid until the answer. */
+  /** Passes incoming requests to `handler`. A body is valid only until the handler responds. */
   serve(handler: (request: RaftRequest, body: SnapshotBody | undefined) => Promise<RaftAnswer>): void;
   close(): Promise<void>;
 }
 
-/** The peer answered that it does not know this kind of request. */
+/** The peer does not support this request type. */
 export class UnsupportedRequest extends Error {
   constructor(message: string) {
     super(message);

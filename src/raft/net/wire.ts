@@ -1,4 +1,4 @@
-/** The bytes of requests and answers between servers. */
+/** Encodes and decodes Raft RPC requests and responses. */
 import {
   decodeShape,
   encodeShape,
@@ -12,13 +12,13 @@ import { type RaftAnswer, UnsupportedRequest } from './transport.ts';
 
 const { bool, bytes, int, list, struct, uint, uint8 } = shapes;
 
-/** The oldest version a sender may speak; ours is the newest. */
+/** The oldest accepted protocol version. `protocolVersion` is the newest. */
 const protocolVersionMin = 2;
 
-/** One entry, also as the peer keeps it on its disk. */
+/** A log entry. hashicorp/raft uses the same encoding on disk. */
 export const logShape = struct({ Index: uint, Term: uint, Type: uint8, Data: bytes, Extensions: bytes });
 
-/** Addresses are bytes in Go, so they may come in any form that bytes may. */
+/** Addresses are byte slices in Go, so any msgpack encoding of bytes is accepted. */
 const address: Shape<string> = {
   write: (writer, value) => writer.str(value),
   read: (reader) => Buffer.from(reader.raw() ?? []).toString('utf8'),
@@ -71,27 +71,27 @@ const responseShapes = {
 
 export type RaftRpc = RaftRequest['rpc'];
 
-/** What a type byte announces; undefined for what nobody knows. */
+/** Returns the RPC for a type byte, or undefined if the type is unknown. */
 export function rpcOfType(type: number): RaftRpc | undefined {
   return (Object.keys(rpcTypes) as RaftRpc[]).find((rpc) => rpcTypes[rpc] === type);
 }
 
-/** Type byte and request; the body of a snapshot follows raw. */
+/** Encodes the type byte and the request. A snapshot body follows as raw bytes. */
 export function encodeRequest(message: RaftRequest): Uint8Array {
   const writer = new MsgpackWriter();
-  // Type bytes look like small integers of msgpack, and are written as such.
+  // A type byte has the same encoding as a small msgpack integer.
   writer.int(rpcTypes[message.rpc]);
   (requestShapes[message.rpc] as Shape<unknown, unknown>).write(writer, message.request);
   return writer.bytes();
 }
 
-/** @throws MsgpackError when the bytes are no such request. */
+/** @throws MsgpackError if the bytes are not a valid request of this type. */
 export function decodeRequest(rpc: RaftRpc, value: Uint8Array): RaftRequest {
   const request = decodeShape(requestShapes[rpc] as Shape<unknown>, value);
   return { rpc, request } as RaftRequest;
 }
 
-/** Error text and response. */
+/** Encodes the error text followed by the response. */
 export function encodeAnswer({
   error,
   message,
@@ -104,9 +104,10 @@ export function encodeAnswer({
 }
 
 /**
- * @param error first value of the answer.
- * @param value second value.
- * @throws Error with the peer's error text, if there is one; MsgpackError when the bytes are no such response.
+ * @param error The first msgpack value of the reply.
+ * @param value The second msgpack value.
+ * @throws Error with the peer's error text, if there is one.
+ * @throws MsgpackError if the bytes are not a valid response of this type.
  */
 export function decodeAnswer(rpc: RaftRpc, error: Uint8Array, value: Uint8Array): RaftResponse {
   const text = new MsgpackReader(error).str();
@@ -116,7 +117,7 @@ export function decodeAnswer(rpc: RaftRpc, error: Uint8Array, value: Uint8Array)
   return { rpc, response } as RaftResponse;
 }
 
-/** Why a request of this version is not served; undefined when it is. */
+/** Returns an error text if the protocol version of the request is unsupported. */
 export function versionRefusal(message: RaftRequest): string | undefined {
   if (message.rpc === 'appendEntries' && isHeartbeat(message.request)) return undefined;
   const { ProtocolVersion } = message.request;
@@ -124,7 +125,7 @@ export function versionRefusal(message: RaftRequest): string | undefined {
   return 'operation not supported with current protocol version';
 }
 
-/** An entry as msgpack, as the peer's own store has it. */
+/** Encodes an entry in the msgpack format of hashicorp/raft's log store. */
 export function encodeLogEntry(entry: Parameters<typeof logShape.write>[1]): Uint8Array {
   return encodeShape(logShape, entry);
 }

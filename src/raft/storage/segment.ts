@@ -1,8 +1,8 @@
 /**
- * The bytes of one segment of the log: a header, then one record an entry. A record says how long it is, carries a
- * checksum, and repeats how far the log was on the disk when it was written. That last number tells a torn tail (a
- * crash during a write that nobody was told about) from damage (a bit that flipped in what had been acknowledged):
- * an unreadable record is damage when any later record knows it as durable.
+ * Defines the format of a log segment: a header followed by one record per entry. Each record has a length, a checksum
+ * and the durable index at the time of writing. That index distinguishes a torn tail (an unacknowledged write
+ * interrupted by a crash) from corruption of acknowledged data: an unreadable record is corrupt if a later record
+ * reports it as durable.
  *
  * Record: magic u32, payload length u32, CRC-32C of length and payload u32, then the payload: index u64, term u64,
  * durable index u64, type u8, flags u8, extensions length u32, extensions, data. Little-endian.
@@ -21,10 +21,10 @@ const fixedPayloadBytes = 30;
 const flagData = 1;
 const flagExtensions = 2;
 
-/** Largest payload of a record: far above what a command may be, so that a damaged length is seen as such. */
+/** The maximum payload size. It is far above the largest command and serves to detect a corrupt length. */
 export const recordBytesMax = 256 * 1024 * 1024;
 
-/** Type byte of a record that is no entry but only says how far the log is on the disk. */
+/** The type of a marker record, which holds no entry and only records the durable index. */
 export const markType = 0xff;
 
 /** Bytes of `entry` as a record. */
@@ -32,7 +32,7 @@ export function recordSize(entry: LogEntry): number {
   return prefixBytes + fixedPayloadBytes + (entry.Extensions?.length ?? 0) + (entry.Data?.length ?? 0);
 }
 
-/** Writes `entry` at `offset` of `into`. @returns the offset behind it. */
+/** Writes `entry` at `offset` in `into`. @returns The offset after the record. */
 export function writeRecord(into: Buffer, offset: number, entry: LogEntry, durableIndex: number): number {
   const payload = offset + prefixBytes;
   const end = offset + recordSize(entry);
@@ -52,7 +52,7 @@ export function writeRecord(into: Buffer, offset: number, entry: LogEntry, durab
   return end;
 }
 
-/** The checksum covers the length too: all of the record but the magic and itself. */
+/** The checksum covers the length and the payload, but not the magic number. */
 function recordChecksum(bytes: Uint8Array, offset: number, end: number): number {
   return (
     (crc32c(bytes, offset + lengthOffset, offset + checksumOffset) ^ crc32c(bytes, offset + prefixBytes, end)) >>> 0
@@ -63,11 +63,11 @@ export interface SegmentRecord {
   readonly entry: LogEntry;
   /** Every entry up to this index was on the disk when the record was written. */
   readonly durableIndex: number;
-  /** Offset behind the record. */
+  /** The offset after the record. */
   readonly end: number;
 }
 
-/** The record at `offset`, or undefined when no whole and sound one is there. Data are views into `bytes`. */
+/** Returns the record at `offset`, or undefined if it is incomplete or invalid. Its data are views into `bytes`. */
 export function readRecord(bytes: Buffer, offset: number): SegmentRecord | undefined {
   if (offset + prefixBytes + fixedPayloadBytes > bytes.length) return undefined;
   if (bytes.readUInt32LE(offset) !== recordMagic) return undefined;
@@ -93,7 +93,10 @@ export function readRecord(bytes: Buffer, offset: number): SegmentRecord | undef
   };
 }
 
-/** Offset of the next sound record behind `offset`, or undefined. Looks at every byte: only for what is damaged. */
+/**
+ * Returns the offset of the first valid record from `offset` on, or undefined. It scans every byte, so use it only on
+ * damaged data.
+ */
 export function findRecord(bytes: Buffer, offset: number): number | undefined {
   const magic = Buffer.alloc(4);
   magic.writeUInt32LE(recordMagic);

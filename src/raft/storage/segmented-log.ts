@@ -1,34 +1,37 @@
 import type { Disk, DiskFile, Logger } from '../../interfaces/index.ts';
 /**
- * The log on the disk: a row of files, each named after its first entry. New entries go to the end of the last one;
- * old files are removed whole. All changes pass through one queue, and everything that arrives while the disk works
- * shares the next write (group commit), so a thousand writers cost little more than one.
+ * Stores the Raft log as a sequence of segment files, each named after its first index. Entries are appended to the
+ * last segment, and old segments are deleted whole. All changes pass through one queue, and appends that arrive during
+ * a write share the next write (group commit), so a thousand writers cost little more than one.
  *
- * Opening reads every record. A broken end is cut off when it can only be a write that a crash interrupted; anything
- * else that does not read back is named and refused, never served (segment.ts tells how they are told apart).
+ * Opening the log verifies every record. A damaged tail is truncated if it can only be a write interrupted by a crash.
+ * Any other damage is reported with its location and never served. segment.ts explains how the two are distinguished.
  */
 import { invariant } from '../../lib/index.ts';
 import { entryBytes, type LogEntry } from '../log-entry.ts';
 import { findRecord, markType, readRecord, recordSize, segmentHeader, writeRecord } from './segment.ts';
 import { LogCompactedError, LogCorruptionError, type LogStore } from './stores.ts';
 
-/** A segment is closed when it is this large: small enough to read whole, large enough to be rarely changed. */
+/** The size at which a segment is closed. It is small enough to read whole and large enough to make rotation rare. */
 const segmentBytesDefault = 16 * 1024 * 1024;
 
-/** Recent entries kept in memory for followers and for the state machine (bytes); older ones are read from the disk. */
+/**
+ * The size of the cache of recent entries for followers and the state machine, in bytes. Older entries are read from
+ * disk.
+ */
 const cacheBytesDefault = 4 * 1024 * 1024;
 /**
- * And no more of them than this. Under load so few are gone before V8 takes them for old; thousands are all copied twice,
- * and hold on to the blocks that their bytes share with other buffers until everything is collected.
+ * The maximum number of cached entries. Under load, this few are evicted before V8 promotes them to the old generation.
+ * Thousands would each be copied twice, and would retain their pooled buffers until the next full garbage collection.
  */
 const cacheEntriesMax = 512;
 
-/** One write to the disk takes at most this much, so that the first in the queue does not wait for the last. */
+/** The maximum size of one write, so that the first append in the queue does not wait for the last. */
 const batchBytesMax = 4 * 1024 * 1024;
 
 /**
- * A write that makes the file longer waits for the file system's journal too, and takes nearly twice as long. So it
- * brings this many zeros along, which the next thousand short entries overwrite.
+ * The number of zero bytes to preallocate. A write that extends the file also waits for the file system journal and
+ * takes nearly twice as long, so it adds space for about the next thousand small entries.
  */
 const roomBytes = 256 * 1024;
 
@@ -37,9 +40,9 @@ interface Segment {
   readonly firstIndex: number;
   /** Where each entry's record starts; the entry with index `firstIndex + i` at `offsets[i]`. */
   readonly offsets: number[];
-  /** Behind the last record. */
+  /** The offset after the last record. */
   end: number;
-  /** Zeros behind it. A full segment has none, nor has one that was closed in order. */
+  /** The number of preallocated zero bytes after `end`. Full and cleanly closed segments have none. */
   room: number;
 }
 
@@ -59,7 +62,7 @@ export interface SegmentedLogOptions {
   readonly disk: Disk;
   readonly directory: string;
   readonly logger: Logger;
-  /** Size at which a new segment is begun. */
+  /** The size at which a new segment is started. */
   readonly segmentBytes?: number;
   readonly cacheBytes?: number;
 }
@@ -69,17 +72,19 @@ export class SegmentedLog implements LogStore {
   readonly #directory: string;
   readonly #segmentBytes: number;
   readonly #cacheBytesMax: number;
-  /** As the disk has them (or will have when the operation in progress is done); never empty. */
+  /** The segments on disk, including the effect of the operation in progress. The list is never empty. */
   readonly #segments: Segment[] = [];
   #file: DiskFile;
-  /** Entries `#cacheFirst` … `#lastIndex`; `read` sees what is queued because it is here. */
+  /** The entries from `#cacheFirst` to `#lastIndex`. It includes queued entries, which makes them visible to `read`. */
   #cache: LogEntry[] = [];
   #cacheFirst: number;
   #cacheBytes = 0;
   #firstIndex: number;
   #lastIndex: number;
   #durableIndex: number;
-  /** Where the queued truncations and resets begin. From there on the disk still holds entries that were replaced. */
+  /**
+   * The start indexes of queued truncations and resets. From these indexes on, the disk still holds replaced entries.
+   */
   readonly #queuedCuts: number[] = [];
   #queue: Operation[] = [];
   #working = false;
@@ -102,8 +107,8 @@ export class SegmentedLog implements LogStore {
   }
 
   /**
-   * Opens the log in `directory`, making it when it is missing.
-   * @throws LogCorruptionError naming the file, the place and the entry.
+   * Opens the log in `directory`, creating it if necessary.
+   * @throws LogCorruptionError with the file, offset and index of the damage.
    */
   static async open(options: SegmentedLogOptions): Promise<SegmentedLog> {
     const { disk, directory, logger } = options;
@@ -139,7 +144,7 @@ export class SegmentedLog implements LogStore {
     const first = entries[0];
     if (first === undefined) return this.#change(async () => {});
     if (this.lastIndex === 0 && first.Index !== this.#lastIndex + 1) {
-      // An empty log starts wherever its first entry says.
+      // An empty log may start at any index.
       const emptied = this.reset(first.Index);
       return Promise.all([emptied, this.append(entries)]).then(() => undefined);
     }
@@ -204,7 +209,7 @@ export class SegmentedLog implements LogStore {
     return await this.#readFromDisk(from, Math.min(through, this.#cacheFirst - 1), bytesMax);
   }
 
-  /** Waits for what is queued, leaves a mark that all of it is on the disk, and closes the file. */
+  /** Waits for queued operations, writes a marker that all entries are durable, and closes the file. */
   close(): Promise<void> {
     this.#closing ??= (async () => {
       if (this.#working) await new Promise<void>((resolve) => (this.#whenIdle = resolve));
@@ -236,7 +241,10 @@ export class SegmentedLog implements LogStore {
     });
   }
 
-  /** Takes the queue in batches until it is empty. After a failure of the disk nothing more is done or promised. */
+  /**
+   * Processes the queue in batches until it is empty. After a disk failure, all remaining and later operations are
+   * rejected.
+   */
   async #work(): Promise<void> {
     this.#working = true;
     while (this.#queue.length > 0 && this.#failure === undefined) {
@@ -256,7 +264,7 @@ export class SegmentedLog implements LogStore {
     this.#whenIdle?.();
   }
 
-  /** One change, or all appends up to the next change as far as they fit in one write. */
+  /** Returns either one change, or the appends before the next change that fit in one write. */
   #takeBatch(): Operation[] {
     let count = 0;
     let bytes = 0;
@@ -294,9 +302,9 @@ export class SegmentedLog implements LogStore {
     this.#trimCache();
   }
 
-  /** How many zeros are to follow a write that makes the file longer. */
+  /** Returns how many bytes to preallocate after a write that extends the file. */
   #roomAfter(position: number, bytes: number): number {
-    // Long writes would use it up at once, and everything would be written twice.
+    // Large writes would use up the space immediately, so every byte would be written twice.
     if (bytes > roomBytes / 4) return 0;
     return Math.max(0, Math.min(roomBytes, this.#segmentBytes - position - bytes));
   }
@@ -342,7 +350,10 @@ export class SegmentedLog implements LogStore {
     if (removed) await this.#disk.syncDirectory(this.#directory);
   }
 
-  /** Tells the next opening that everything is on the disk. Needs no sync: without it the end is merely less certain. */
+  /**
+   * Records for the next `open` that all entries are durable. It needs no sync, because a lost marker only weakens
+   * corruption detection at the tail.
+   */
   async #writeMark(): Promise<void> {
     const segment = this.#segments.at(-1)!;
     if (segment.offsets.length === 0) return;
@@ -357,7 +368,7 @@ export class SegmentedLog implements LogStore {
   #trimCache(): void {
     if (this.#cacheBytes <= this.#cacheBytesMax && this.#cache.length <= cacheEntriesMax) return;
     let dropped = 0;
-    // Down to half, so that this is done now and then, not for every entry; only what is on the disk may go.
+    // Trim to half of the limits so that trimming is infrequent. Only entries that are on disk may be evicted.
     const isOverHalf = (): boolean =>
       this.#cacheBytes > this.#cacheBytesMax / 2 || this.#cache.length - dropped > cacheEntriesMax / 2;
     const lastOnDisk = this.#queuedCuts.reduce((last, index) => Math.min(last, index - 1), this.#durableIndex);
@@ -369,7 +380,7 @@ export class SegmentedLog implements LogStore {
     this.#cacheFirst += dropped;
   }
 
-  /** Reads from one segment; whoever wants more asks again. */
+  /** Reads from a single segment. The caller must call again for more entries. */
   async #readFromDisk(from: number, through: number, bytesMax: number): Promise<readonly LogEntry[]> {
     const segment = this.#segments.findLast(({ firstIndex }) => firstIndex <= from);
     if (segment === undefined) throw new LogCompactedError(from, this.#firstIndex);
@@ -434,7 +445,7 @@ async function createSegment(disk: Disk, directory: string, firstIndex: number):
   return { path, firstIndex, offsets: [], end: segmentHeader.length, room: 0 };
 }
 
-/** Reads a whole segment; cuts a torn end when it is the last one. */
+/** Reads a whole segment. If it is the last segment, a torn tail is truncated. */
 async function loadSegment(disk: Disk, path: string, isLast: boolean, logger: Logger): Promise<Segment> {
   const firstIndex = Number(path.slice(-24, -4));
   const segment: Segment = { path, firstIndex, offsets: [], end: segmentHeader.length, room: 0 };
@@ -442,7 +453,7 @@ async function loadSegment(disk: Disk, path: string, isLast: boolean, logger: Lo
   try {
     const bytes = asBuffer(await file.read(0, await file.size()));
     if (!bytes.subarray(0, segmentHeader.length).equals(segmentHeader)) {
-      // A crash while the segment was made leaves it without records; records without a header are damage.
+      // A crash during creation leaves a segment without records. Records without a header indicate corruption.
       if (!isLast || findRecord(bytes, 0) !== undefined) {
         throw new LogCorruptionError(`raft log: ${path} does not start as a segment of the log; ${whatToDo}`);
       }
@@ -460,7 +471,8 @@ async function loadSegment(disk: Disk, path: string, isLast: boolean, logger: Lo
         continue;
       }
       if (record === undefined || record.entry.Index !== index) {
-        // Zeros are room that was not used. Were they entries of an earlier segment, the next one would not follow it.
+        // Trailing zeros are unused preallocated space. If they replaced entries of an earlier segment, the gap to the
+        // next segment reveals it.
         const torn = bytes.subarray(at).findLastIndex((byte) => byte !== 0) + 1;
         if (torn > 0) {
           if (!isLast || isKnownDurable(bytes, at, index)) throw damaged(path, at, index);
@@ -480,7 +492,7 @@ async function loadSegment(disk: Disk, path: string, isLast: boolean, logger: Lo
   }
 }
 
-/** Whether a sound record behind `offset` knows the entry `index` as durable. */
+/** Returns whether a valid record after `offset` reports the entry `index` as durable. */
 function isKnownDurable(bytes: Buffer, offset: number, index: number): boolean {
   let at = findRecord(bytes, offset + 1);
   while (at !== undefined) {

@@ -1,7 +1,7 @@
 /**
- * The file that `snapshot save` hands out, before compression: a tar of `meta.json`, `state.bin` and the SHA-256 sums
- * of both, in this order. Written piece by piece; read as a whole, because nothing of it may be used before all sums
- * are right.
+ * Reads and writes the uncompressed `snapshot save` archive: a tar of `meta.json`, `state.bin` and their SHA-256 sums,
+ * in this order. Writing is streamed. Reading buffers the whole archive, because no part may be used before all sums
+ * are verified.
  */
 import { createHash, type Hash } from 'node:crypto';
 import { tarEnd, tarHeader, tarPadding, TarReader } from '../../codec/index.ts';
@@ -12,17 +12,17 @@ const metaName = 'meta.json';
 const stateName = 'state.bin';
 const sumsName = 'SHA256SUMS';
 
-/** Largest member beside the state. */
+/** The size limit of the archive members other than the state. */
 const smallBytesMax = 1024 * 1024;
 
-/** The archive of a snapshot. @throws Error when `state` is not `meta.Size` bytes. */
+/** Streams the archive of a snapshot. @throws Error if `state` is not `meta.Size` bytes long. */
 export async function* writeArchive(
   meta: SnapshotMeta,
   state: AsyncIterable<Uint8Array>,
   wallMs: number,
 ): AsyncGenerator<Uint8Array> {
   const mtime = Math.floor(wallMs / 1000);
-  // An archive carries no checksum of the disk's kind.
+  // The on-disk CRC is not part of an archive.
   const { CRC: _, ...fields } = meta;
   const metaBytes = Buffer.from(`${JSON.stringify(fields)}\n`);
   yield* smallMember(metaName, metaBytes, mtime);
@@ -55,13 +55,13 @@ function* smallMember(name: string, content: Uint8Array, mtime: number): Generat
 
 export interface ArchiveContent {
   readonly meta: SnapshotMeta;
-  /** The state in pieces. */
+  /** The state, in chunks. */
   readonly state: readonly Uint8Array[];
 }
 
 /**
  * Reads and verifies an uncompressed archive.
- * @throws Error in the peer's words: `unexpected file "X" in snapshot`, `hash check failed for "X"`, …
+ * @throws Error with Consul's messages, such as `unexpected file "X" in snapshot` or `hash check failed for "X"`.
  */
 export async function readArchive(tar: AsyncIterable<Uint8Array>): Promise<ArchiveContent> {
   const members = new Map<string, { readonly hash: Hash; readonly pieces: Uint8Array[]; bytes: number }>();

@@ -1,14 +1,13 @@
 import type { Clock, Disk } from '../../interfaces/index.ts';
 /**
- * Snapshots on the disk: a directory each, with `meta.json` and `state.bin`, as the peer has them. A snapshot is
- * written under a name with `.tmp` and renamed when all of it is on the disk, so that a snapshot which can be seen is
- * complete.
+ * Stores each snapshot in a directory with `meta.json` and `state.bin`, as hashicorp/raft does. The directory has a
+ * `.tmp` suffix until all data is durable, so every visible snapshot is complete.
  */
 import { Crc64 } from '../../lib/index.ts';
 import { encodePeers } from '../configuration.ts';
 import type { SnapshotMeta, SnapshotPoint, SnapshotSink, SnapshotStore } from './stores.ts';
 
-/** The newest one, and one to fall back on. */
+/** The newest snapshot and one fallback are kept. */
 const keptDefault = 2;
 
 const temporarySuffix = '.tmp';
@@ -16,13 +15,13 @@ const metaFile = 'meta.json';
 const stateFile = 'state.bin';
 const snapshotVersion = 1;
 
-/** State is read and sent in pieces of this size. */
+/** The chunk size for reading and sending state. */
 const pieceBytes = 256 * 1024;
 
-/** State is written when so much has come together. */
+/** State is buffered up to this size before it is written. */
 const writeBytes = 1024 * 1024;
 
-/** A damaged meta.json must not be read for ever. */
+/** Bounds the read of a corrupt meta.json. */
 const metaBytesMax = 1024 * 1024;
 
 export interface DirectorySnapshotStoreOptions {
@@ -46,7 +45,7 @@ export class DirectorySnapshotStore implements SnapshotStore {
     this.#kept = options.kept ?? keptDefault;
   }
 
-  /** Opens `directory`, making it when it is missing, and clears away what a crash left unfinished. */
+  /** Opens `directory`, creating it if necessary, and removes unfinished snapshots left by a crash. */
   static async open(options: DirectorySnapshotStoreOptions): Promise<DirectorySnapshotStore> {
     const { disk, directory } = options;
     await disk.makeDirectory(directory);
@@ -125,7 +124,7 @@ export class DirectorySnapshotStore implements SnapshotStore {
         if (piece.length === 0) break;
         crc.update(piece);
         position += piece.length;
-        // The last piece is held back until the sum is known to be right.
+        // The checksum is verified before the last chunk is yielded.
         if (position === meta.Size) checkCrc(path, meta, crc);
         yield piece;
       }
@@ -147,7 +146,7 @@ export class DirectorySnapshotStore implements SnapshotStore {
     }
   }
 
-  /** The meta of a snapshot, or undefined when it is none that can be read. */
+  /** Returns the metadata of a snapshot, or undefined if it is unreadable. */
   async #readMeta(name: string): Promise<SnapshotMeta | undefined> {
     try {
       const file = await this.#disk.open(`${this.#directory}/${name}/${metaFile}`, { create: false });
@@ -168,7 +167,7 @@ export class DirectorySnapshotStore implements SnapshotStore {
   }
 }
 
-/** `meta.json` of a snapshot without its checksum, as an archive has it. */
+/** Builds the `meta.json` of a snapshot without the CRC, as used in an archive. */
 export function snapshotMeta(id: string, point: SnapshotPoint, size: number): SnapshotMeta {
   return {
     Version: snapshotVersion,
@@ -182,7 +181,7 @@ export function snapshotMeta(id: string, point: SnapshotPoint, size: number): Sn
   };
 }
 
-/** @throws Error when `text` is no `meta.json` of a version we know. */
+/** @throws Error if `text` is not a valid `meta.json` of a supported version. */
 export function parseSnapshotMeta(text: string): SnapshotMeta {
   const meta = JSON.parse(text) as Partial<SnapshotMeta> | null;
   const whole = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0;

@@ -1,8 +1,7 @@
 import type { Disk, DiskFile } from '../../interfaces/index.ts';
 /**
- * Term and vote on the disk. A vote forgotten is a second vote, so there are two copies, each with a checksum, written
- * one after the other: a crash can spoil the one being written, a flipped bit can spoil either, and one good copy of
- * the newest state remains.
+ * Persists the current term and vote. Losing a vote could lead to voting twice, so the file holds two checksummed
+ * copies that are written one after the other. If a crash or a bit flip damages one copy, the other remains usable.
  */
 import { crc32c, invariant } from '../../lib/index.ts';
 import type { HardState, StableStore } from './stores.ts';
@@ -28,7 +27,7 @@ export class FileStableStore implements StableStore {
     this.#path = path;
   }
 
-  /** Opens `path`, making it when it is missing. Its directory must exist. */
+  /** Opens the file, creating it if necessary. Its directory must exist. */
   static async open(disk: Disk, directory: string, name: string): Promise<FileStableStore> {
     const path = `${directory}/${name}`;
     const file = await disk.open(path, { create: true, durable: true });
@@ -45,7 +44,7 @@ export class FileStableStore implements StableStore {
     }
     const newest = found.toSorted((a, b) => b.generation - a.generation)[0];
     if (newest === undefined) {
-      // The first copy is whole before the second one is begun: both spoiled is no crash.
+      // The first copy is complete before the second is started, so a crash cannot damage both.
       const size = await this.#file.size();
       if (size > copyBytes) {
         throw new Error(
@@ -100,7 +99,7 @@ function decodeCopy(bytes: Buffer): Copy | undefined {
   };
 }
 
-/** Of the whole page but the checksum itself. */
+/** Computes the checksum of the whole page except the checksum field. */
 function checksum(bytes: Buffer): number {
   return (crc32c(bytes, 0, 28) ^ crc32c(bytes, fixedBytes, copyBytes)) >>> 0;
 }

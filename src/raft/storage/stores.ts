@@ -1,10 +1,10 @@
-/** What consensus keeps on the disk, as the driver sees it. */
+/** The interfaces of Raft's persistent stores. */
 import type { Configuration } from '../configuration.ts';
 import type { LogEntry } from '../log-entry.ts';
 
 /**
- * The log. Changes take effect for `read` at once and are on the disk, in the order they were made, when their promise
- * resolves. A rejected change means the disk is broken: the server must stop.
+ * The Raft log. Changes are visible to `read` immediately, are written in order and are durable when their promise
+ * resolves. A rejection means that the disk has failed and the server must stop.
  */
 export interface LogStore {
   /** Index of the oldest entry; 0 when there is none. */
@@ -15,19 +15,20 @@ export interface LogStore {
   append(entries: readonly LogEntry[]): Promise<void>;
   /** Removes the entry with this index and all after it. */
   truncateFrom(index: number): Promise<void>;
-  /** Entries up to this index may go; some of them may stay for a while. */
+  /** Allows the entries up to this index to be deleted. The store may keep some of them for a while. */
   compactThrough(index: number): Promise<void>;
   /** Removes everything; the next entry will have index `nextIndex`. */
   reset(nextIndex: number): Promise<void>;
   /**
-   * Entries from `from` to `through`, as many as `bytesMax` allows (at least one).
-   * @throws LogCompactedError when `from` is no longer there; LogCorruptionError when what is there is damaged.
+   * Returns the entries from `from` to `through` that fit in `bytesMax`, and at least one.
+   * @throws LogCompactedError if `from` has been compacted.
+   * @throws LogCorruptionError if an entry is corrupt.
    */
   read(from: number, through: number, bytesMax: number): Promise<readonly LogEntry[]>;
   close(): Promise<void>;
 }
 
-/** The entry asked for has been compacted away; a snapshot covers it. */
+/** The requested entry has been compacted and is covered by a snapshot. */
 export class LogCompactedError extends Error {
   constructor(index: number, firstIndex: number) {
     super(`log entry ${index} was compacted away; the log starts at ${firstIndex}`);
@@ -35,7 +36,7 @@ export class LogCompactedError extends Error {
   }
 }
 
-/** What was acknowledged as stored cannot be read back. */
+/** Data that was acknowledged as durable cannot be read back. */
 export class LogCorruptionError extends Error {
   constructor(message: string) {
     super(message);
@@ -43,7 +44,7 @@ export class LogCorruptionError extends Error {
   }
 }
 
-/** Promises a server made to others and must keep over a restart. */
+/** The term and vote, which must survive a restart. */
 export interface HardState {
   readonly currentTerm: number;
   /** Term of the last vote; 0 when it never voted. */
@@ -53,9 +54,9 @@ export interface HardState {
 }
 
 export interface StableStore {
-  /** @throws Error when the file is damaged beyond doubt. */
+  /** @throws Error if the file is corrupt in a way that a crash cannot explain. */
   read(): Promise<HardState>;
-  /** On the disk when it resolves. Writes take effect in the order they were asked for. */
+  /** Resolves when the state is durable. Writes take effect in call order. */
   write(state: HardState): Promise<void>;
   close(): Promise<void>;
 }
@@ -77,7 +78,7 @@ export interface SnapshotMeta {
   readonly CRC?: string;
 }
 
-/** Where a snapshot stands in the log and who was in the cluster. */
+/** The log position and cluster configuration of a snapshot. */
 export interface SnapshotPoint {
   readonly index: number;
   readonly term: number;
@@ -88,11 +89,11 @@ export interface SnapshotPoint {
 /** A snapshot being written; invisible until `commit`. */
 export interface SnapshotSink {
   write(bytes: Uint8Array): Promise<void>;
-  /** Bytes so far. */
+  /** The number of bytes written so far. */
   readonly size: number;
-  /** The snapshot is complete, on the disk and the newest when this resolves. */
+  /** Resolves when the snapshot is complete, durable and listed as the newest. */
   commit(): Promise<SnapshotMeta>;
-  /** Throws it away. */
+  /** Discards the snapshot. */
   abort(): Promise<void>;
 }
 
@@ -100,6 +101,6 @@ export interface SnapshotStore {
   create(point: SnapshotPoint): Promise<SnapshotSink>;
   /** Complete snapshots, newest first. */
   list(): Promise<readonly SnapshotMeta[]>;
-  /** The state in pieces. Iteration throws at the end when the checksum does not match. */
+  /** Streams the state. The iterator throws at the end if the checksum does not match. */
   read(meta: SnapshotMeta): AsyncIterable<Uint8Array>;
 }
