@@ -1,29 +1,35 @@
 /**
- * The server's side of port 8300: takes connections, reads their first byte and hands them to who speaks what follows.
- * What is wrong, too slow or too much is closed without a word, as by the peer.
+ * Accepts connections on the server RPC port (8300), reads the protocol selector byte and dispatches each connection to
+ * its handler. As in Consul, connections that are invalid, too slow or over a limit are closed without a response.
  */
 import type { Clock, Logger, Stream, TlsServer, TlsStream } from '../interfaces/index.ts';
 import { HeldStream } from './handover-stream.ts';
 import { alpnCarried, type Carried, selectorMax, selectors } from './protocol-selector.ts';
 import { YamuxSession } from './yamux.ts';
 
-/** `limits.rpc_handshake_timeout`: for the first byte, TLS and the byte inside it. */
+/**
+ * The default of `limits.rpc_handshake_timeout`, which covers the selector byte, the TLS handshake and the inner
+ * selector.
+ */
 export const handshakeTimeoutMsDefault = 5_000;
-/** `limits.rpc_max_conns_per_client`: connections from one address, of all kinds. */
+/** The default of `limits.rpc_max_conns_per_client`, which counts all connections from one address. */
 export const connectionsPerClientMaxDefault = 100;
-/** Connections from everywhere: a cluster of ten thousand clients fits twice. */
+/** The total connection limit, which is twice the need of a cluster with 10,000 clients. */
 const connectionsMax = 20_000;
 
-/** Addresses remembered of those who were told of `use_streaming_backend`; at more, they are told again. */
+/**
+ * The number of addresses tracked for the `use_streaming_backend` warning. On overflow, the set is cleared and the
+ * warnings repeat.
+ */
 const grpcClientsMax = 10_000;
 
-/** Who takes the streams; one that is missing means such connections are closed. */
+/** The handler of each protocol. Connections for a protocol without a handler are closed. */
 export interface RpcDoors {
   /** net/rpc: connections of selector 0 and every stream of a multiplexed one. */
   readonly rpc: (stream: Stream) => void;
   readonly raft?: (stream: Stream) => void;
   readonly snapshot?: (stream: Stream) => void;
-  /** net/rpc with the methods for clients that have no certificate yet. */
+  /** net/rpc with only the methods for clients that have no certificate yet. */
   readonly insecure?: (stream: Stream) => void;
 }
 
@@ -31,13 +37,13 @@ export interface RpcAcceptorOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly doors: RpcDoors;
-  /** null: no certificate, so no TLS. */
+  /** Null if there is no certificate, which disables TLS. */
   readonly tls: TlsServer | null;
-  /** `verify_incoming`: nothing in plain, and only with a certificate of our authority. */
+  /** `verify_incoming`: requires TLS with a client certificate signed by the cluster's CA. */
   readonly verifyIncoming: boolean;
   /**
-   * `verify_server_hostname`: throws unless the peer may speak Raft. It receives the peer's verified certificates, which
-   * are none on a connection without TLS.
+   * Implements `verify_server_hostname` by throwing unless the peer may use Raft. It receives the peer's verified
+   * certificate chain, which is empty without TLS.
    */
   readonly authorizeRaft?: (peerChain: readonly Uint8Array[]) => void;
   readonly handshakeTimeoutMs?: number;
@@ -61,12 +67,12 @@ export class RpcAcceptor {
     this.#perClientMax = options.connectionsPerClientMax ?? connectionsPerClientMaxDefault;
   }
 
-  /** Connections that are open now. */
+  /** The number of open connections. */
   get connectionCount(): number {
     return this.#connections.size;
   }
 
-  /** Takes a connection that was just made. Never throws. */
+  /** Handles a new connection. It never throws. */
   accept(connection: Stream): void {
     const from = connection.remote.address;
     const count = this.#perClient.get(from) ?? 0;
@@ -95,13 +101,16 @@ export class RpcAcceptor {
       .finally(() => deadline.cancel());
   }
 
-  /** Ends every connection: a client whose call is not answered must see that. */
+  /** Closes all connections, so that clients with pending calls get an error. */
   close(): void {
     this.#closed = true;
     for (const connection of this.#connections) connection.destroy();
   }
 
-  /** It comes again and again, so it is told once: that agent's blocking and cached health queries fail. */
+  /**
+   * Warns that the agent's blocking and cached health queries will fail. The agent keeps reconnecting, so it warns only
+   * once per address.
+   */
   #refuseGrpc(from: string): void {
     const isKnown = this.#grpcClients.has(from);
     if (this.#grpcClients.size >= grpcClientsMax) this.#grpcClients.clear();
@@ -159,7 +168,7 @@ export class RpcAcceptor {
     const { clock, doors } = this.#options;
     if (carried === 'raft') this.#authorizeRaft(tls);
     if (carried === 'multiplex') {
-      // The session lives as long as its connection, which holds it.
+      // The connection's event handlers keep the session alive.
       void new YamuxSession(stream, { clock, role: 'server', onStream: doors.rpc });
       return;
     }

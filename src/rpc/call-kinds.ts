@@ -1,15 +1,15 @@
-/** Who may answer which call. */
+/** Classifies each RPC by the servers that may handle it. */
 import type { AnyCallName, InsecureCallName } from './server-methods.ts';
 
 /**
- * - `any`: every server, from what it knows itself; nothing goes to the leader.
- * - `read`: the leader, or any server when a stale answer will do.
- * - `leader`: changes nothing that is replicated, but only the leader can tell.
- * - `write`: the leader.
+ * - `any`: any server handles it from local state, without forwarding.
+ * - `read`: the leader handles it, or any server if a stale read is allowed.
+ * - `leader`: it changes no replicated state, but only the leader has the data.
+ * - `write`: the leader handles it.
  */
 export type CallKind = 'any' | 'read' | 'leader' | 'write';
 
-/** Every call has an entry: one that is forgotten does not compile. */
+/** The mapped type makes a missing method a compile error. */
 export const callKinds: { readonly [M in Exclude<AnyCallName, InsecureCallName>]: CallKind } = {
   'Status.Ping': 'any',
   'Status.Leader': 'any',

@@ -1,6 +1,6 @@
 /**
- * The client's side of net/rpc: one call on one stream of the pool. Unlike the peer's, every call ends: with the
- * answer, an error, the caller's signal, or a time limit.
+ * The net/rpc client, which makes each call on one pooled stream. Unlike in Consul, every call terminates: with a
+ * response, an error, an abort or a timeout.
  */
 import { decodeShape, MsgpackStream, type Shape, type ShapeInput, type ShapeOf } from '../codec/index.ts';
 import type { Clock, Stream } from '../interfaces/index.ts';
@@ -17,32 +17,32 @@ import {
 import type { Lease, RpcPool } from './pool.ts';
 import { RpcError } from './rpc-error.ts';
 
-/** `limits.rpc_client_timeout` of newer versions: a call that does not block. */
+/** The timeout of a non-blocking call. Newer Consul versions call it `limits.rpc_client_timeout`. */
 export const callTimeoutMsDefault = 60_000;
-/** Wait of a blocking call that names none, and the longest wait a server grants. */
+/** The default and the maximum wait time of a blocking query. */
 const queryTimeMsDefault = 300_000;
 const queryTimeMsMax = 600_000;
-/** A server adds up to this part of the wait at random. */
+/** A server adds up to this fraction of the wait time as jitter. */
 const jitterPart = 1 / 16;
 /**
- * Bytes of answers that have begun to come from one server, all together: more than a list of every node and service
- * of a large cluster.
+ * The limit on partially received responses from one server, in bytes. It exceeds the size of a full node and service
+ * listing of a large cluster.
  */
 const replyBytesMax = 128 * 1024 * 1024;
 
 export interface CallOptions {
-  /** Gives up when aborted. */
+  /** Aborts the call. */
   readonly signal?: AbortSignal;
-  /** Longest time for the whole call; {@link callTimeoutMs} of the request when left out. */
+  /** The timeout of the whole call. The default is {@link callTimeoutMs} of the request. */
   readonly timeoutMs?: number;
-  /** Reads the answer as this and not as the method's: for who needs little of a long one. */
+  /** Overrides the reply shape, for callers that need only part of a large response. */
   readonly reply?: Shape<unknown, never>;
 }
 
 export interface RpcClient<T extends MethodTable> {
   /**
    * Calls `method` on one server.
-   * @throws RpcError also with the server's own error text, of kind `server`.
+   * @throws RpcError, which has the kind `server` if the server returned an error.
    */
   call<M extends keyof T & string>(
     to: RpcServerAddress,
@@ -58,14 +58,14 @@ export function createRpcClient<T extends MethodTable>(options: {
   readonly clock: Clock;
 }): RpcClient<T> {
   const { pool, shapes, clock } = options;
-  // One count for all connections, as with the peer; nothing depends on it.
+  // As in Consul, all connections share one sequence counter. Nothing depends on its value.
   let seq = 0n;
   const budget = new PeerBudget(replyBytesMax);
   return {
     call: async (to, method, request, { signal, timeoutMs = callTimeoutMs(request), reply } = {}) => {
       const shape = shapes[method]!;
       seq += 1n;
-      // Encoded first: what cannot be said must not cost a stream.
+      // Encode first, so that an unencodable request does not use up a stream.
       const message = encodeRequest(method, seq, shape.request as Shape<unknown, unknown>, request);
       const body = await limited(clock, { signal, timeoutMs }, (limits) =>
         exchange({ pool, to, budget }, message, limits),
@@ -75,7 +75,7 @@ export function createRpcClient<T extends MethodTable>(options: {
   };
 }
 
-/** One call without a pool: over a connection that carries nothing else and ends with it (selectors 0 and 7). */
+/** Makes one call on a dedicated connection (selector 0 or 7) and then closes it. */
 export async function callOnce<R extends Shape<unknown, never>, S extends Shape<unknown, never>>(
   stream: Stream,
   method: { readonly name: string; readonly request: R; readonly reply: S },
@@ -97,7 +97,7 @@ export async function callOnce<R extends Shape<unknown, never>, S extends Shape<
   return (await decodeReply(clock, method.reply, method.name, body)) as ShapeOf<S>;
 }
 
-/** How long a call may take: a blocking one as long as its server may let it wait, and a while more. */
+/** Returns the timeout of a call. For a blocking query, it is the server's maximum wait plus the default timeout. */
 export function callTimeoutMs(request: unknown): number {
   const { MinQueryIndex = 0, MaxQueryTime = 0 } = (request ?? {}) as {
     readonly MinQueryIndex?: number;
@@ -121,10 +121,10 @@ async function decodeReply(
   }
 }
 
-/** Registers what to do when the limits are reached. */
+/** Registers the callback that runs on a timeout or abort. */
 type OnLimit = (giveUp: (error: RpcError) => void) => void;
 
-/** Runs `work` under the caller's signal and the time limit; either makes it fail at once, wherever it is. */
+/** Runs `work` and rejects immediately when the signal is aborted or the timeout expires. */
 function limited<T>(
   clock: Clock,
   { signal, timeoutMs }: { readonly signal: AbortSignal | undefined; readonly timeoutMs: number },
@@ -172,14 +172,14 @@ async function exchange(
   onLimit(() => (reached = true));
   const lease = await pool.lease(to);
   if (reached) {
-    // Nothing was written, so nothing is said: the stream was never announced or is still good.
+    // Nothing was written, so the stream is either unannounced or still reusable.
     lease.release();
     throw new RpcError('aborted', 'aborted');
   }
   return ask(lease, message, budget, onLimit);
 }
 
-/** What a peer has put into the body of a refusal is no reason to lose its text. */
+/** Decodes an error response. The error text is kept even if the body is malformed. */
 function refusalOf(text: string, body: Uint8Array): RpcError {
   try {
     return decodeErrorReply(text, body);
@@ -188,7 +188,7 @@ function refusalOf(text: string, body: Uint8Array): RpcError {
   }
 }
 
-/** Writes the request and waits for the answer. @returns the body of an answer that is no error, in parts. */
+/** Writes the request and waits for the response. @returns The body of a successful response, in chunks. */
 function ask(lease: Lease, message: Uint8Array, budget: PeerBudget, onLimit: OnLimit): Promise<readonly Uint8Array[]> {
   const { stream } = lease;
   const peer = stream.remote.address;
@@ -196,7 +196,7 @@ function ask(lease: Lease, message: Uint8Array, budget: PeerBudget, onLimit: OnL
     const input = new MsgpackStream(replyBytesMax);
     let error: string | undefined;
     let done = false;
-    /** Of this answer, as far as the budget knows. */
+    /** The buffered size of this response, as last reported to the budget. */
     let held = 0;
     const finish = (then: () => void): void => {
       if (done) return;

@@ -1,33 +1,33 @@
-/** The client's way to port 8300: connect, TLS if wanted, and the byte that says what follows. */
+/** Dials a server's RPC port: it connects, negotiates TLS if configured and sends the protocol selector byte. */
 import type { Endpoint, Stream, StreamNetwork, TlsClient } from '../interfaces/index.ts';
 import { type Selector, selectors } from './protocol-selector.ts';
 
-/** For the connection, and again for TLS. */
+/** The timeout for connecting. The TLS handshake gets the same time again. */
 export const dialTimeoutMs = 10_000;
 
 export interface RpcDialerOptions {
   readonly network: StreamNetwork;
-  /** Address to connect from: a server may know its clients by it. */
+  /** The source address, by which a server may identify its clients. */
   readonly from?: string;
-  /** null: nothing is encrypted. */
+  /** Null disables TLS. */
   readonly tls: {
     readonly client: TlsClient;
-    /** `verify_outgoing`, or false to take any certificate. */
+    /** `verify_outgoing`. If it is false, any certificate is accepted. */
     readonly verify: boolean;
-    /** `verify_server_hostname`: the name of servers of a datacenter, `server.<dc>.<domain>`; null checks none. */
+    /** `verify_server_hostname`: returns the expected name, `server.<dc>.<domain>`, or null to skip the check. */
     readonly serverName: (datacenter: string) => string | null;
   } | null;
 }
 
 /** A server as gossip describes it. */
 export interface RpcServerAddress extends Endpoint {
-  /** Node name; with the address it tells servers apart. */
+  /** The node name, which identifies the server together with its address. */
   readonly name: string;
   readonly datacenter: string;
 }
 
 /**
- * Opens a connection that carries what `selector` says; raft and snapshots get theirs here too.
+ * Opens a connection for the protocol that `selector` names, including Raft and snapshots.
  * @throws Error
  */
 export type RpcDial = (to: RpcServerAddress, selector: Exclude<Selector, 3>, signal?: AbortSignal) => Promise<Stream>;
@@ -56,10 +56,11 @@ export function createRpcDialer({ network, from, tls }: RpcDialerOptions): RpcDi
       serverName: tls.serverName(to.datacenter),
       verify: tls.verify,
       timeoutMs: dialTimeoutMs,
-      // A real server closes after the archive with the alert unread, and its kernel then drops what has not left yet.
+      // A Consul server would close after the archive without reading the TLS close alert, and its kernel would then
+      // drop unsent data.
       endsInside: selector !== selectors.snapshot,
     });
-    // After the byte for "insecure" the calls follow at once; after the one for TLS another byte says what does.
+    // After the insecure selector, calls follow directly. After the TLS selector, a second selector follows inside TLS.
     if (!insecure) stream.write(Uint8Array.of(selector));
     return stream;
   };

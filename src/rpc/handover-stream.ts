@@ -1,6 +1,6 @@
 /**
- * A stream whose first byte decides who reads the rest. Between two readers nothing may be lost, neither bytes nor the
- * end, so this stands in front of the real stream for good and holds what comes while nobody takes it.
+ * Wraps a stream whose first byte determines its handler. The wrapper stays in place permanently and buffers data and
+ * end events while there is no subscriber, so that nothing is lost during the handover.
  */
 import type { Endpoint, Stream, StreamEvents } from '../interfaces/index.ts';
 
@@ -17,7 +17,7 @@ export class HeldStream implements Stream {
   #closeDelivered = false;
   #delivering = false;
 
-  /** @param onClosed is told when the stream is gone, whoever reads it then. */
+  /** @param onClosed Called when the stream closes, regardless of the current subscriber. */
   constructor(inner: Stream, onClosed?: () => void) {
     this.#inner = inner;
     this.#onClosed = onClosed;
@@ -51,9 +51,9 @@ export class HeldStream implements Stream {
   }
 
   /**
-   * Takes one byte off the front, before anybody has subscribed.
-   * @param options.keep leaves it there for the next reader.
-   * @throws Error `EOF` when the stream ends first.
+   * Reads the first byte. It must be called before `subscribe`.
+   * @param keep Returns whether to leave the byte in the stream for the next reader.
+   * @throws Error `EOF` if the stream ends first.
    */
   firstByte(keep: (byte: number) => boolean = () => false): Promise<number> {
     return new Promise((resolve, reject) => {
@@ -105,7 +105,7 @@ export class HeldStream implements Stream {
     if (bytes.length === 0) return;
     this.#held.push(bytes);
     if (this.#firstByte !== undefined) this.#firstByte.resolve(bytes[0]!);
-    // Whoever reads next says when; until then the peer feels that nobody does.
+    // Without a subscriber, pause the stream so that the peer sees backpressure until the next reader attaches.
     if (this.#events === undefined) this.#inner.pause();
     else this.#deliver();
   }

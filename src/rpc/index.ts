@@ -1,4 +1,4 @@
-/** Port 8300: what clients and servers of a datacenter say to each other. */
+/** The RPC protocols that clients and servers use on port 8300. */
 export {
   connectionsPerClientMaxDefault,
   handshakeTimeoutMsDefault,

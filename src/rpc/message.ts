@@ -1,6 +1,6 @@
 /**
- * net/rpc over msgpack: a head and a body, one value each, back to back and without a length; the answer likewise.
- * Requests of one stream are answered one after another.
+ * Encodes net/rpc messages in msgpack. A request or response is a header value followed by a body value, without a
+ * length prefix. The requests of one stream are handled sequentially.
  */
 import { decodeShape, MsgpackReader, MsgpackWriter, type Shape, shapes } from '../codec/index.ts';
 import { type Clock, inTurns } from '../interfaces/index.ts';
@@ -8,24 +8,27 @@ import { RpcError, type RpcErrorKind, rpcErrorKinds } from './rpc-error.ts';
 
 const { str, struct, uint64 } = shapes;
 
-/** What a method takes and gives. */
+/** The request and reply shapes of a method. */
 export interface Method {
   readonly request: Shape<unknown, never>;
   readonly reply: Shape<unknown, never>;
 }
 
-/** Every method by its name, `Status.Ping`. */
+/** All methods by name, such as `Status.Ping`. */
 export type MethodTable = Readonly<Record<string, Method>>;
 
 export const requestHead = struct({ ServiceMethod: str, Seq: uint64 });
 export const responseHead = struct({ ServiceMethod: str, Seq: uint64, Error: str });
 
-/** A head is a method's name and an error's text: longer than any that passed through a chain of servers. */
+/**
+ * The size limit of a header, which holds a method name and an error text. It allows for errors forwarded through
+ * several servers.
+ */
 export const headBytesMax = 64 * 1024;
 
 /**
- * The body of an answer that is an error. It is `struct{}` with the peer, and read over by it; among our own it tells by
- * `Behind` what else could only be guessed from the text: how the call ended that the server made in turn.
+ * The body of an error response. Consul sends an empty struct and ignores the body. Portolan servers add `Behind`, the
+ * error kind of the call that they forwarded, which could otherwise only be guessed from the text.
  */
 const errorBody = struct({ Behind: str }, { omitEmpty: ['Behind'] });
 
@@ -43,15 +46,20 @@ export function encodeReply<In>(method: string, seq: bigint, shape: Shape<unknow
   return writer.bytes();
 }
 
-/** An answer with a longer list is sent, and one of more bytes read, while others have their turn. */
+/**
+ * Responses with a list of this length are encoded in time slices, and responses of this size are decoded in time
+ * slices.
+ */
 const longListMin = 1000;
 const longBytesMin = 256 * 1024;
-/** Of a long answer, bytes that are sent at a time. */
+/** The minimum chunk size when a large response is sent. */
 const pieceBytesMin = 64 * 1024;
-/** Room for the records that end a piece: without it each would be copied into a buffer twice as large. */
+/**
+ * Extra capacity for the last records of a chunk. Without it, every chunk would be copied into a buffer twice the size.
+ */
 const lastRecordsBytes = 32 * 1024;
 
-/** Whether an answer is to be sent piece by piece. */
+/** Returns whether a response should be sent in chunks. */
 export function isLongReply(body: unknown): boolean {
   return (
     typeof body === 'object' &&
@@ -60,7 +68,7 @@ export function isLongReply(body: unknown): boolean {
   );
 }
 
-/** {@link encodeReply} of a long answer: no more of it is in memory than has not been sent yet. */
+/** A streaming {@link encodeReply} for large responses, which holds only the unsent chunk in memory. */
 export function* encodeLongReply<In>(
   method: string,
   seq: bigint,
@@ -74,7 +82,7 @@ export function* encodeLongReply<In>(
   yield writer.take();
 }
 
-/** Reads the body of an answer, in turns with others when it is long. @throws MsgpackError */
+/** Decodes a response body, in time slices if it is large. @throws MsgpackError */
 export function decodeReplyInTurns<T>(
   clock: Clock,
   shape: Shape<T, never>,
@@ -114,7 +122,7 @@ export function encodeErrorReply(
   return writer.bytes();
 }
 
-/** The failure that an answer tells of. @throws MsgpackError */
+/** Converts an error response to an RpcError. @throws MsgpackError */
 export function decodeErrorReply(text: string, body: Uint8Array): RpcError {
   const { Behind } = decodeShape(errorBody, body);
   return new RpcError('server', text, { behind: rpcErrorKinds.find((kind) => kind === Behind) });

@@ -1,7 +1,7 @@
 /**
- * Connections to servers, one a server, opened at the first call and closed when idle. Each carries any number of calls
- * at once, a stream for each; a finished stream is kept for the next call. A stream is opened only to be written to at
- * once: a real server stops its whole session for one that stays silent.
+ * Keeps one multiplexed connection per server, which is opened on the first call and closed when idle. Each concurrent
+ * call uses its own stream, and finished streams are reused. A new stream must be written to immediately, because a
+ * silent stream blocks a Consul server's whole session.
  */
 import type { Clock, Stream, StreamEvents, Timer } from '../interfaces/index.ts';
 import type { RpcDial, RpcServerAddress } from './dial.ts';
@@ -9,13 +9,13 @@ import { selectors } from './protocol-selector.ts';
 import { RpcError } from './rpc-error.ts';
 import { YamuxSession } from './yamux.ts';
 
-/** Streams kept for later calls, of a client agent. */
+/** The number of idle streams that a client agent keeps per connection. */
 export const idleStreamsMaxOfClient = 32;
-/** The same of a server. */
+/** The number of idle streams that a server keeps per connection. */
 export const idleStreamsMaxOfServer = 64;
-/** A connection without calls is closed after this, of a client agent. */
+/** The idle timeout of a client agent's connections. */
 export const idleConnectionMsOfClient = 127_000;
-/** The same of a server. */
+/** The idle timeout of a server's connections. */
 export const idleConnectionMsOfServer = 120_000;
 
 export interface RpcPoolOptions {
@@ -25,16 +25,16 @@ export interface RpcPoolOptions {
   readonly idleConnectionMs?: number;
 }
 
-/** A stream that is lent for one call. */
+/** A stream leased for one call. */
 export interface Lease {
   readonly stream: Stream;
-  /** Gives it back for the next call: the answer was read to its end and said that all is well. */
+  /** Returns the stream for reuse after a successful response has been read completely. */
   release(): void;
-  /** Ends it in order: the answer was an error, after which the peer's clients take another stream. */
+  /** Closes the stream gracefully after an error response. Consul clients do not reuse such a stream either. */
   end(): void;
-  /** The answer will not come, or was nonsense. */
+  /** Resets the stream because the response will not arrive or was malformed. */
   destroy(): void;
-  /** The connection is lost: no further call shall use it. */
+  /** Marks the connection as lost so that no further call uses it. */
   lose(): void;
 }
 
@@ -47,13 +47,13 @@ export class RpcPool {
     this.#options = options;
   }
 
-  /** Servers to which a connection is open or being opened. */
+  /** The number of connections that are open or being opened. */
   get size(): number {
     return this.#connections.size;
   }
 
   /**
-   * Lends a stream to a server, which is to be written to in the same tick.
+   * Leases a stream to a server. The caller must write to it in the same tick.
    * @throws RpcError of kind `connect` or `stream`.
    */
   async lease(to: RpcServerAddress): Promise<Lease> {
@@ -61,19 +61,19 @@ export class RpcPool {
     try {
       return await connection.lease();
     } catch (error) {
-      // A connection that died in the pool, or while the call waited for a stream, costs no call: one more is opened.
+      // If the connection died while idle or while the call waited for a stream, retry once on a new connection.
       if (!(error instanceof RpcError && error.kind === 'stream') || this.#closed) throw error;
       connection.retire();
       return this.#connection(to).lease();
     }
   }
 
-  /** Ends the connection to a server, as when it has left. Calls that wait on it fail. */
+  /** Closes the connection to a server, for example after it has left. Pending calls fail. */
   forget(to: RpcServerAddress): void {
     this.#connections.get(keyOf(to))?.close();
   }
 
-  /** Ends every connection. */
+  /** Closes all connections. */
   close(): void {
     this.#closed = true;
     for (const connection of [...this.#connections.values()]) connection.close();
@@ -98,7 +98,7 @@ function keyOf(to: RpcServerAddress): string {
   return `${to.name} ${to.address} ${to.port}`;
 }
 
-/** One connection and its streams; the first call opens it, the others that come meanwhile wait for it. */
+/** One connection and its streams. The first call opens it, and concurrent calls wait for that. */
 class Connection {
   readonly key: string;
   readonly #options: RpcPoolOptions;
@@ -108,9 +108,9 @@ class Connection {
   readonly #opening: Promise<YamuxSession>;
   readonly #abort = new AbortController();
   #session: YamuxSession | undefined;
-  /** Last in, first out: the rest grow old and are closed with the connection. */
+  /** Idle streams are reused last in, first out. The unused ones are closed with the connection. */
   readonly #idle: IdleStream[] = [];
-  /** Calls that wait for a stream: each that becomes free or possible wakes one. */
+  /** The calls that are waiting for a stream. Each stream that becomes available wakes one of them. */
   readonly #waiting: (() => void)[] = [];
   #lent = 0;
   #idleTimer: Timer | undefined;
@@ -123,7 +123,7 @@ class Connection {
     this.#idleMs = options.idleConnectionMs ?? idleConnectionMsOfClient;
     this.#onGone = onGone;
     this.#opening = this.#open(to);
-    // Every caller handles the failure; this keeps it from counting as unhandled when none is left.
+    // Every caller handles the failure. This prevents an unhandled rejection when no caller is left.
     this.#opening.catch(() => {});
   }
 
@@ -166,7 +166,7 @@ class Connection {
     };
   }
 
-  /** Takes no further calls: the next ones get a connection of their own. */
+  /** Stops accepting calls, so that later calls open a new connection. */
   retire(): void {
     this.#leave();
   }
@@ -225,7 +225,7 @@ class Connection {
     this.#idle.push(idle);
     this.#waiting.shift()?.();
     stream.subscribe({
-      // Nothing was asked: whoever speaks now cannot be trusted with the next question.
+      // Data on an idle stream is unsolicited, so the stream must not be reused.
       onData: () => {
         leave();
         stream.destroy();
@@ -250,7 +250,7 @@ class Connection {
     this.#idleTimer = this.#options.clock.after(this.#idleMs, () => this.close());
   }
 
-  /** Takes no further calls; those that run go on, and the last one closes it. */
+  /** Removes the connection from the pool. Calls in flight continue, and the last one closes it. */
   #leave(): void {
     if (this.#gone) return;
     this.#gone = true;
@@ -265,5 +265,5 @@ interface IdleStream {
   readonly stream: Stream;
 }
 
-/** A stream that ends in its own time. */
+/** No-op handlers for a stream that is closing. */
 const ignored: StreamEvents = { onData: () => {}, onEnd: () => {}, onDrain: () => {}, onClose: () => {} };

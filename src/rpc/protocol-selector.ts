@@ -1,31 +1,31 @@
-/**
- * The first byte of a connection to port 8300 says what it carries. With native TLS the name chosen by ALPN says it
- * instead.
- */
+/** The first byte of a connection to port 8300 selects its protocol. With native TLS, ALPN selects it instead. */
 export const selectors = {
-  /** net/rpc itself, one request after another. */
+  /** Plain net/rpc with sequential requests. */
   rpc: 0,
   raft: 1,
-  /** TLS, and inside it another selector. */
+  /** TLS, followed by another selector inside it. */
   tls: 3,
   /** yamux; every stream carries net/rpc. */
   multiplex: 4,
   /** One snapshot, saved or restored. */
   snapshot: 5,
-  /** Reserved for an edition that we are not. */
+  /** Reserved for Consul Enterprise. */
   gossip: 6,
-  /** TLS without a certificate of the client, and inside it net/rpc with the few methods that hand out certificates. */
+  /** TLS without a client certificate, carrying net/rpc with only the methods that issue certificates. */
   insecure: 7,
-  /** gRPC, by which agents from 1.10 on watch services unless `use_streaming_backend` is false. Not served. */
+  /**
+   * gRPC, which Consul 1.10 and later uses to watch services unless `use_streaming_backend` is false. It is not
+   * supported.
+   */
   grpc: 8,
 } as const;
 
 export type Selector = (typeof selectors)[keyof typeof selectors];
 
-/** What a connection can carry once TLS is out of the way. */
+/** The protocols that a connection can carry after any TLS handshake. */
 export type Carried = 'rpc' | 'raft' | 'multiplex' | 'snapshot';
 
-/** The same by ALPN. */
+/** The protocol for each ALPN name. */
 export const alpnCarried: Readonly<Record<string, Carried>> = {
   'consul/rpc-single': 'rpc',
   'consul/raft': 'raft',
@@ -33,5 +33,5 @@ export const alpnCarried: Readonly<Record<string, Carried>> = {
   'consul/rpc-snapshot': 'snapshot',
 };
 
-/** A first byte above the selectors may begin a TLS handshake. 9 is raft, forwarded by an edition that we are not. */
+/** A first byte above this value may start a TLS handshake. 9 is Raft forwarding in Consul Enterprise. */
 export const selectorMax = 9;

@@ -1,21 +1,21 @@
 /**
- * How many calls a client may make of servers: a bucket of `rpcMaxBurst` tokens that fills with `rpcRate` a second, one
- * token a try. Nobody waits for a token: who gets none hears so at once.
+ * Limits a client's RPC rate with a token bucket that holds `rpcMaxBurst` tokens and refills at `rpcRate` per second.
+ * Each attempt takes one token and fails immediately if there is none.
  */
 import type { Clock } from '../interfaces/index.ts';
 
 /** `limits` of the configuration; a reload may change them. */
 export interface RpcLimits {
-  /** Calls a second; not positive, or infinite = no limit. */
+  /** Calls per second. A non-positive or infinite value disables the limit. */
   readonly rpcRate: number;
-  /** Calls at once. */
+  /** The bucket size. */
   readonly rpcMaxBurst: number;
 }
 
 export class RateLimit {
   readonly #clock: Clock;
   readonly #limits: () => RpcLimits;
-  /** When the bucket is full again (ms). */
+  /** The time at which the bucket is full again, in ms. */
   #fullMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock, limits: () => RpcLimits) {

@@ -1,16 +1,16 @@
 /**
- * What a call can end in. Texts are the peer's, because they travel: a server that forwards puts them into its own
- * answer, and clients match on parts of them.
+ * Defines RPC errors. The texts match Consul's, because forwarding servers embed them in their responses and clients
+ * match on substrings.
  */
 
 /**
- * - `connect`: no connection; the server has seen nothing.
- * - `stream`: a connection, but no stream on it; the server has seen nothing.
- * - `lost`: the connection or the stream ended while we waited; the call may have been done.
- * - `timeout`: no answer in time; the call may have been done.
- * - `aborted`: the caller gave up; the call may have been done.
- * - `server`: the server's own answer.
- * - `away`: no server of the datacenter that was to answer can be reached; nobody has seen anything.
+ * - `connect`: the connection failed, so the server did not receive the call.
+ * - `stream`: no stream could be opened, so the server did not receive the call.
+ * - `lost`: the connection or stream closed before the response. The call may have been executed.
+ * - `timeout`: the response did not arrive in time. The call may have been executed.
+ * - `aborted`: the caller aborted the call. It may have been executed.
+ * - `server`: the server returned an error.
+ * - `away`: no server of the target datacenter is reachable, so none received the call.
  */
 export const rpcErrorKinds = ['connect', 'stream', 'lost', 'timeout', 'aborted', 'server', 'away'] as const;
 export type RpcErrorKind = (typeof rpcErrorKinds)[number];
@@ -18,8 +18,8 @@ export type RpcErrorKind = (typeof rpcErrorKinds)[number];
 export class RpcError extends Error {
   readonly kind: RpcErrorKind;
   /**
-   * Of a server's answer: how the call ended that this server made in turn to answer. undefined where there was none, or
-   * the server does not tell, as those of Consul.
+   * For a `server` error, the error kind of the call that the server forwarded. It is undefined if nothing was
+   * forwarded or if the server does not report it, as with Consul.
    */
   readonly behind: RpcErrorKind | undefined;
 
@@ -27,7 +27,7 @@ export class RpcError extends Error {
     kind: RpcErrorKind,
     cause: string,
     options: {
-      /** What comes before the cause, where it is not what comes before that of a call. */
+      /** Overrides the default message prefix of the kind. */
       readonly prefix?: string;
       readonly behind?: RpcErrorKind | undefined;
     } = {},
@@ -39,7 +39,7 @@ export class RpcError extends Error {
   }
 }
 
-/** How the call ended that `error` is about, or is caused by; undefined when none was made. */
+/** Returns the error kind of the call behind `error` or its cause, or undefined if no call was made. */
 export function callEnd(error: unknown): RpcErrorKind | undefined {
   const cause = error instanceof RpcError ? error : error instanceof Error ? error.cause : undefined;
   if (!(cause instanceof RpcError)) return undefined;
@@ -56,22 +56,22 @@ const prefixes: Readonly<Record<RpcErrorKind, string>> = {
   away: 'rpc error getting client: failed to get conn: ',
 };
 
-/** Put before a refusal by each who passed it on: more of them when the server that is asked has ceased to lead. */
+/** Each hop adds this prefix to an error. There are several if the called server is no longer the leader. */
 const passedOn = /^(?:rpc error making call: )+/;
 
-/** The text of a refusal as the server has written it that refused. */
+/** Returns the original error text without the forwarding prefixes. */
 export function refusalText(message: string): string {
   return message.replace(passedOn, '');
 }
 
-/** `rpc_hold_timeout`: how long calls are tried again in the hope of a leader. */
+/** The default of `rpc_hold_timeout`: how long calls are retried while there is no leader. */
 export const rpcHoldTimeoutMs = 7_000;
-/** The longest pause between two tries; a random part of it is taken. */
+/** The upper bound of the random pause between retries. */
 export const rpcRetryPauseMsMax = rpcHoldTimeoutMs / 16;
 
 /**
- * Whether trying again may help and does no harm. Reads are also tried again when the connection failed, which the peer
- * does not do; another server may well answer.
+ * Returns whether a retry is safe and may succeed. Unlike in Consul, reads are also retried after connection failures,
+ * because another server may respond.
  */
 export function mayRetry(error: unknown, isRead: boolean): boolean {
   if (!(error instanceof Error)) return false;

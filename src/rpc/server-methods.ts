@@ -5,7 +5,7 @@ import { callShapes, serverCallShapes } from '../model/wire/index.ts';
 import type { RpcClient } from './client.ts';
 import type { RpcServerAddress } from './dial.ts';
 
-/** Every call of port 8300: those of front doors, and those that only agents and servers make. */
+/** All RPC methods: those behind the public APIs, and those that only agents and servers call. */
 export type AnyCallName = CallName | ServerCallName;
 export type AnyCallRequest<M extends AnyCallName> = M extends CallName
   ? CallRequest<M>
@@ -18,7 +18,7 @@ export type AnyCallReply<M extends AnyCallName> = M extends CallName
     ? ServerCalls[M]['reply']
     : never;
 
-/** Calls that need no certificate, which are reached over selector 7 and nowhere else. */
+/** The methods that need no client certificate. They are available only through selector 7. */
 export type InsecureCallName = 'AutoEncrypt.Sign' | 'AutoConfig.InitialConfiguration';
 
 const {
@@ -29,7 +29,7 @@ const {
 
 /** Shapes for the RPC client and server of selectors 0 and 4. */
 export const serverMethods = { ...callShapes, ...secureServerCallShapes };
-/** Shapes for those of selector 7. */
+/** Shapes for the RPC client and server of selector 7. */
 export const insecureMethods = {
   'AutoEncrypt.Sign': autoEncryptSign,
   'AutoConfig.InitialConfiguration': initialConfiguration,
@@ -38,11 +38,11 @@ export const insecureMethods = {
 export interface Asking {
   readonly signal?: AbortSignal | undefined;
   readonly timeoutMs?: number;
-  /** What of the answer is read, and comes back; left out: all. */
+  /** Selects the part of the response to decode and return. The default is all of it. */
   readonly reply?: Shape<unknown, never>;
 }
 
-/** Of a long answer little is needed, and nothing is to be made of the rest. */
+/** Options for a call that decodes only a small part of a large response and skips the rest. */
 export interface AskingSome<T> {
   readonly signal?: AbortSignal;
   readonly reply: Shape<T, never>;
@@ -59,12 +59,12 @@ export type CallServer = <M extends Exclude<AnyCallName, InsecureCallName>>(
   options?: Asking,
 ) => Promise<AnyCallReply<M>>;
 
-/** Any call of port 8300 but those that need no certificate. */
+/** All RPC methods except the insecure ones. */
 export type ServersCallName = Parameters<CallServer>[1];
 
-/** A `NamedCaller` that also knows the calls without a front door. */
+/** A `NamedCaller` that also supports the internal methods, which no public API exposes. */
 export interface ServersCaller {
-  /** @throws CallError, the signal's reason. */
+  /** @throws CallError, or the signal's reason if the call is aborted. */
   call<M extends ServersCallName>(
     method: M,
     request: AnyCallRequest<M>,
@@ -72,9 +72,9 @@ export interface ServersCaller {
   ): Promise<AnyCallReply<M>>;
 }
 
-/** The client for {@link serverMethods} as servers use it. */
+/** Adapts a client of {@link serverMethods} to the `CallServer` type. */
 export function callServerBy(client: RpcClient<typeof serverMethods>): CallServer {
-  // One table gives both their types; the compiler cannot follow it through the method's name.
+  // Both types derive from the same table, but the compiler cannot prove that for a generic method name.
   const { call } = client as unknown as { readonly call: CallServer };
   return call;
 }

@@ -1,6 +1,6 @@
 /**
- * The server's side of net/rpc: reads requests off a stream, one after another, and answers each before it looks at the
- * next, as clients expect. Streams do not wait for each other.
+ * The net/rpc server. It handles the requests of one stream sequentially, as clients expect. Streams are independent of
+ * each other.
  */
 import { decodeShape, MsgpackStream, type Shape } from '../codec/index.ts';
 import { type Clock, type Endpoint, type Logger, nextTurn, type Stream } from '../interfaces/index.ts';
@@ -16,7 +16,7 @@ import {
 } from './message.ts';
 import { callEnd } from './rpc-error.ts';
 
-/** Far above what a client of ours or theirs sends: a transaction or a KV value has at most 512 KiB. */
+/** The request size limit, in bytes. It is far above real requests: a transaction or KV value has at most 512 KiB. */
 const requestBytesDefault = 8 * 1024 * 1024;
 /** List elements and map entries in one request. A registration with the most checks allowed has about 25,000. */
 const requestElementsMax = 131_072;
@@ -24,25 +24,25 @@ const requestElementsMax = 131_072;
 const unfinishedLargestRequests = 4;
 /** The longest wait for a client to read the part of a response that was written, in ms. */
 const writeDeadlineMs = 60_000;
-/** Requests that a client may write ahead of their answers, bytes, before it is made to wait. */
+/** The number of pipelined request bytes that are buffered before the stream is paused. */
 const aheadBytesMax = 1024 * 1024;
 /**
- * For all streams of one client address together, bytes: requests that are not answered yet, also halves of some, and
- * answers that are not taken. Many agents may be behind one address; what they hold at a time is far below.
+ * The memory limit for all streams of one client address, in bytes. It counts pending and partial requests and unread
+ * responses. Even many agents behind one address stay far below it.
  */
 const heldBytesMax = 256 * 1024 * 1024;
 
 export interface RpcContext {
-  /** Who asks. */
+  /** The address of the client. */
   readonly remote: Endpoint;
-  /** Aborted when the stream is gone, so that nobody waits for the answer any more. */
+  /** Aborted when the stream closes and the response is no longer needed. */
   readonly signal: AbortSignal;
 }
 
 /**
- * Answers one call. What it throws becomes the error text of the answer.
- * @param request as the method's shape reads it.
- * @returns what the method's shape writes.
+ * Handles one call. A thrown error becomes the error text of the response.
+ * @param request The request, decoded with the method's shape.
+ * @returns The reply to encode with the method's shape.
  */
 export type RpcHandler = (method: string, request: unknown, context: RpcContext) => Promise<unknown>;
 
@@ -91,15 +91,15 @@ class Conversation {
   readonly #abort = new AbortController();
   #head: Head | undefined;
   #busy = false;
-  /** Bytes of the request that is being answered, until it is. */
+  /** The size of the request that is being handled. */
   #requestBytes = 0;
-  /** What the budget knows of this stream. */
+  /** The memory use of this stream, as last reported to the budget. */
   #held = 0;
-  /** The peer sends no more. */
+  /** Whether the client has closed its side. */
   #ended = false;
-  /** We say no more. */
+  /** Whether the server has finished with this stream. */
   #over = false;
-  /** Resolved by the stream's drain: a client that reads slowly gets its next answer later. */
+  /** Called when the stream drains. The next response to a slow client waits for it. */
   #drained: (() => void) | undefined;
 
   constructor(stream: Stream, options: ConversationOptions) {
@@ -131,7 +131,7 @@ class Conversation {
     });
   }
 
-  /** Starts on the next request if it is here in full. */
+  /** Starts the next request if it has been received completely. */
   #next(): void {
     if (this.#busy || this.#over) return;
     let body: Uint8Array | undefined;
@@ -140,7 +140,7 @@ class Conversation {
       if (this.#head === undefined) return;
       body = this.#input.next();
     } catch (error) {
-      // Who does not speak the protocol gets no answer in it.
+      // A client that violates the protocol gets no error response.
       this.#options.logger.debug('closing an RPC stream', { from: this.#stream.remote.address, err: errorText(error) });
       if (this.#head === undefined) this.#finish();
       else
@@ -195,11 +195,12 @@ class Conversation {
     await this.#drain();
   }
 
-  /** Sends a long answer as fast as its reader takes it, while others have their turn. */
+  /** Sends a large response in chunks, respecting backpressure and yielding to the event loop between chunks. */
   async #send(pieces: Iterator<Uint8Array, void>): Promise<void> {
-    // What made the answer has had this turn.
+    // Yield first, because the handler has already used this time slice.
     await nextTurn(this.#options.clock);
-    // What cannot be said is found out before the first piece is gone, or ends the stream: half an answer is none.
+    // An encoding error in the first chunk becomes an error response. A later one destroys the stream, because a
+    // partial response is unusable.
     let piece = pieces.next();
     try {
       for (; piece.done !== true; piece = pieces.next()) {
@@ -217,7 +218,7 @@ class Conversation {
     }
   }
 
-  /** Tells the budget what this stream keeps in memory; who keeps too much is cut off. */
+  /** Reports this stream's memory use to the budget, and closes the stream if its client exceeds the limit. */
   #hold(): void {
     if (this.#over) return;
     const { budget } = this.#options;
@@ -259,7 +260,7 @@ class Conversation {
     });
   }
 
-  /** Answers what cannot be a call, and ends the stream. */
+  /** Responds to an invalid call with an error and ends the stream. */
   #refuse(head: Head, error: string): void {
     if (this.#over) return;
     this.#stream.write(encodeErrorReply(head.ServiceMethod, head.Seq, { text: error }));
@@ -271,19 +272,19 @@ class Conversation {
     this.#over = true;
     this.#release();
     this.#stream.end();
-    // What still comes is not for us, and must not be kept.
+    // Resume so that further input is discarded rather than buffered.
     this.#stream.resume();
   }
 }
 
-/** The words of the peer, on which its clients' fallbacks depend. */
+/** Returns Consul's error text, on which the fallbacks of its clients depend. */
 function missingText(method: string, services: ReadonlySet<string>): string {
   const dot = method.lastIndexOf('.');
   if (dot < 0) return `rpc: service/method request ill-formed: ${method}`;
   return services.has(method.slice(0, dot)) ? `rpc: can't find method ${method}` : `rpc: can't find service ${method}`;
 }
 
-/** An answer with an empty text would be a success. */
+/** Never returns an empty text, which would signal success. */
 function errorText(error: unknown): string {
   const text = error instanceof Error ? error.message : String(error);
   return text === '' ? 'rpc: the call failed' : text;

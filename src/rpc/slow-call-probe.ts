@@ -1,12 +1,12 @@
-/** Patience with one server: who is silent for long without a reason is asked whether it is there at all. */
+/** Triggers a liveness ping when a server is slow to respond to a non-blocking call. */
 import type { Clock } from '../interfaces/index.ts';
 
-/** A server that takes longer for a call that does not wait for a change is asked (ms). */
+/** The duration of a non-blocking call after which the server is pinged, in ms. */
 const patienceMs = 5_000;
-/** How long a server has to say that it is there (ms). */
+/** The timeout of the ping, in ms. */
 export const pingTimeoutMs = 5_000;
 
-/** Waits for the answer to `request`. @param ask looks whether the server is there; what to do if not is the caller's. */
+/** Runs `call`. @param onSlow Called if the call is slow. It should ping the server and handle a failure. */
 export async function patiently<T>(
   clock: Clock,
   request: unknown,
@@ -21,7 +21,7 @@ export async function patiently<T>(
   }
 }
 
-/** Whether a call waits for a change. */
+/** Returns whether a request is a blocking query. */
 export function waits(request: unknown): boolean {
   return ((request as { readonly MinQueryIndex?: number } | null)?.MinQueryIndex ?? 0) > 0;
 }

@@ -1,6 +1,6 @@
 /**
- * Snapshots have a connection of their own, without net/rpc around: a request map, the archive to restore, the end of
- * the client's side; then an answer map, and the archive that was saved.
+ * Implements the snapshot protocol, which uses a dedicated connection without net/rpc. The client sends a request map
+ * and, for a restore, the archive, and then half-closes. The server sends a response map and, for a save, the archive.
  */
 import { decodeShape, encodeShape, MsgpackStream, type ShapeInput, type ShapeOf, shapes } from '../codec/index.ts';
 import type { Clock, Endpoint, Logger, Stream } from '../interfaces/index.ts';
@@ -23,19 +23,21 @@ export const snapshotReply = struct({
 export type SnapshotRequest = ShapeOf<typeof snapshotRequest>;
 export type SnapshotReply = ShapeOf<typeof snapshotReply>;
 
-/** An answer or a request is some hundred bytes, with a long error text a few thousand. */
+/**
+ * The size limit of a request or response map. Real ones have a few hundred bytes, or a few thousand with a long error.
+ */
 const mapBytesMax = 64 * 1024;
-/** From the request to the answer map: a restore is committed by then. */
+/** The timeout from the request to the response map, which includes committing a restore. */
 export const snapshotTimeoutMsDefault = 600_000;
 
-/** An archive, piece by piece. */
+/** A snapshot archive as a sequence of chunks. */
 export type Archive = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 /**
- * Asks for a snapshot, or to restore one.
- * @param stream was dialled with the selector for snapshots.
- * @param options.timeoutMs until the answer map; the archive may take as long as it moves.
- * @returns the answer and, for a save, the archive; not reading it to its end gives the connection up.
+ * Saves or restores a snapshot on a server.
+ * @param stream A stream dialled with the snapshot selector.
+ * @param options.timeoutMs The timeout for the response map. The archive has no limit as long as it makes progress.
+ * @returns The response and, for a save, the archive. Abandoning the archive closes the connection.
  * @throws RpcError of kind `server` with the server's text, `lost`, `timeout` or `aborted`.
  */
 export async function requestSnapshot(
@@ -61,7 +63,8 @@ export async function requestSnapshot(
   if (signal?.aborted === true) onAbort();
   try {
     await bytes.write(encodeShape(snapshotRequest, request));
-    // A server that refuses answers before it has read the archive: then its answer counts, not that we cannot write.
+    // A server may reject the request before reading the archive. Its response then takes precedence over the write
+    // error.
     const sent = sendArchive(bytes, archive).catch(() => {});
     const reply = decodeShape(snapshotReply, await readMap(bytes, { patient: true }));
     if (reply.Error !== '') throw new RpcError('server', reply.Error, { prefix: '' });
@@ -80,9 +83,9 @@ export async function requestSnapshot(
 }
 
 /**
- * Saves or restores.
- * @param archive what the client sends, for a restore.
- * @returns the answer, and for a save the archive. What it throws becomes the answer's error text.
+ * Handles a save or restore. A thrown error becomes the error text of the response.
+ * @param archive The archive that the client sends for a restore.
+ * @returns The response and, for a save, the archive.
  */
 export type SnapshotHandler = (
   request: SnapshotRequest,
@@ -90,7 +93,7 @@ export type SnapshotHandler = (
   context: { readonly remote: Endpoint },
 ) => Promise<{ readonly reply: ShapeInput<typeof snapshotReply>; readonly archive?: Archive }>;
 
-/** Serves one connection of the selector for snapshots. Never throws. */
+/** Serves one snapshot connection. It never throws. */
 export async function serveSnapshot(
   stream: Stream,
   handler: SnapshotHandler,
@@ -107,12 +110,12 @@ export async function serveSnapshot(
     try {
       await bytes.write(encodeShape(snapshotReply, answer.reply));
     } catch (error) {
-      // Begun and left, so that what is behind it is closed.
+      // Starting and abandoning the iterator releases its resources.
       for await (const _ of archive) break;
       throw error;
     }
     await sendArchive(bytes, archive);
-    // What is left of an archive that was refused is read over, or the client would see a broken connection first.
+    // Drain the rest of a rejected archive. Otherwise the client would see a connection reset before the response.
     await bytes.finish();
   } catch (error) {
     const err = error instanceof Error ? error.message : String(error);

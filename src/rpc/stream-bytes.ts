@@ -1,22 +1,22 @@
 import type { Clock, Stream, Timer } from '../interfaces/index.ts';
-/** A stream as something to read from and to write to in turn, for the one long transfer there is: a snapshot. */
+/** Provides promise-based reads and writes on a stream, for snapshot transfers. */
 import { ByteQueue } from '../lib/index.ts';
 
-/** Bytes read ahead of who takes them before the stream is paused. */
+/** The number of unread bytes at which the stream is paused. */
 const aheadBytesMax = 1024 * 1024;
-/** A peer that neither sends what it owes nor takes what it gets for so long is given up. */
+/** The stream is destroyed if a read or write makes no progress for this long. */
 const stallMs = 60_000;
-/** How long a peer may go on sending what nobody wants any more. */
+/** How long to keep discarding a peer's input after the local side has ended. */
 const lingerMs = 10_000;
 
-/** Takes over a stream. Its end is the end of the bytes; a stream that breaks is an error. */
+/** Takes ownership of a stream. A graceful end is reported as the end of the data, and an abrupt close as an error. */
 export class StreamBytes {
   readonly #stream: Stream;
   readonly #clock: Clock;
   readonly #chunks = new ByteQueue();
   #ended = false;
   #closed: { readonly error: Error | null } | undefined;
-  /** Who waits, for something to read, room to write, or the close. */
+  /** Callbacks that wake a pending read or write. */
   #wake: (() => void) | undefined;
   #drained: (() => void) | undefined;
 
@@ -43,9 +43,9 @@ export class StreamBytes {
   }
 
   /**
-   * The next piece; null at the end.
-   * @param options.patient waits as long as the caller does: the peer may be at work.
-   * @throws Error when the stream broke.
+   * Returns the next chunk, or null at the end.
+   * @param options.noTimeout Disables the stall timeout, for when the peer may be busy.
+   * @throws Error if the stream has failed.
    */
   async next(options: { readonly patient?: boolean } = {}): Promise<Uint8Array | null> {
     for (;;) {
@@ -65,12 +65,12 @@ export class StreamBytes {
     this.#chunks.unshift(bytes);
   }
 
-  /** What is left, piece by piece. */
+  /** Iterates over the remaining chunks. */
   async *rest(): AsyncGenerator<Uint8Array, void, void> {
     for (let piece = await this.next(); piece !== null; piece = await this.next()) yield piece;
   }
 
-  /** The same; whether read to the end or left early, the stream is over then. */
+  /** Like `rest`, but destroys the stream when the iteration completes or is abandoned. */
   async *restAndClose(): AsyncGenerator<Uint8Array, void, void> {
     try {
       yield* this.rest();
@@ -79,7 +79,7 @@ export class StreamBytes {
     }
   }
 
-  /** Writes, and waits while the stream is full. @throws Error when it broke. */
+  /** Writes and waits while the stream is full. @throws Error if the stream has failed. */
   async write(bytes: Uint8Array): Promise<void> {
     this.#check();
     if (this.#stream.write(bytes)) return;
@@ -87,12 +87,15 @@ export class StreamBytes {
     this.#check();
   }
 
-  /** Ends our side. */
+  /** Half-closes the stream. */
   end(): void {
     this.#stream.end();
   }
 
-  /** Waits until both sides have ended, reading over what still comes, but only while our own bytes leave. */
+  /**
+   * Ends the local side and waits for the close, discarding input. It stops waiting when its own output makes no
+   * progress.
+   */
   async finish(): Promise<void> {
     this.end();
     let owed = this.#stream.queuedBytes;
@@ -116,7 +119,7 @@ export class StreamBytes {
     this.#stream.destroy();
   }
 
-  /** Waits to be woken. After `limitMs` the stream is destroyed, which wakes too. */
+  /** Waits for an event. After `limitMs`, the stream is destroyed, which also ends the wait. */
   async #wait(what: 'wake' | 'drained', limitMs: number | null): Promise<void> {
     const timer = limitMs === null ? undefined : this.#clock.after(limitMs, () => this.#stream.destroy());
     await new Promise<void>((resolve) => {

@@ -1,14 +1,14 @@
 /**
- * Many streams over one connection, as every client of port 8300 speaks to a server. Frames of 12 bytes head carry
- * data, windows and pings. Each direction of a stream has a window of 256 KiB, so a slow reader holds up its own stream
- * and no other; pings find out a dead peer.
+ * Implements yamux, which multiplexes the RPC streams between a client and a server over one connection. Frames have a
+ * 12-byte header and carry data, window updates or pings. Each direction of a stream has a 256 KiB window, so a slow
+ * reader blocks only its own stream. Pings detect a dead peer.
  *
- * Where the peer is known to misbehave this does not copy it: every stream is accepted, acknowledged and served at
- * once, whatever its neighbours do. And as a real server takes a stream that ends before its first byte as a reason to
- * close the whole connection, a stream here is not announced before its first byte is written.
+ * It avoids two known problems of Consul servers. Every incoming stream is accepted, acknowledged and served
+ * immediately, independently of the others. An outgoing stream is not announced until its first byte is written,
+ * because Consul closes the whole connection if a stream ends before its first byte.
  *
- * No library: `yamux-js` loses a frame that comes in two pieces, `@libp2p/yamux` ends streams that wait two minutes, as
- * blocking queries do.
+ * Existing libraries do not fit: `yamux-js` loses a frame that is split across two chunks, and `@libp2p/yamux` closes
+ * streams that are idle for two minutes, as blocking queries are.
  */
 import type { Clock, Endpoint, Stream, StreamEvents, Timer } from '../interfaces/index.ts';
 import { ByteQueue, invariant } from '../lib/index.ts';
@@ -29,40 +29,43 @@ const flagRst = 8;
 const goAwayNormal = 0;
 const goAwayProtocolError = 1;
 
-/** Window of each direction of a stream at its start, bytes; fixed by the protocol. */
+/** The initial window of each stream direction, in bytes. The protocol fixes this value. */
 const windowBytes = 262_144;
-/** A reader that has taken this many bytes tells the writer. */
+/** The receiver sends a window update after it has consumed this many bytes. */
 const windowUpdateBytes = windowBytes / 2;
-/** A window that peers add up beyond this is nonsense. */
+/** A send window above this size is a protocol error. */
 const windowBytesMax = 2 ** 32;
-/** Largest data frame that is sent: small enough that streams take turns. */
+/** The maximum size of an outgoing data frame. It is small enough for streams to interleave fairly. */
 const dataFrameBytesMax = 32_768;
-/** Frames below this are put together into one write. */
+/** Frames are batched into one write up to this size. */
 const batchBytesMax = 65_536;
-/** Bytes that wait in a stream before its `write` answers false. */
+/** The number of queued bytes at which a stream's `write` returns false. */
 const streamQueueBytesMax = windowBytes;
-/** Both sides ping this often… */
+/** The interval between keepalive pings, which both sides send. */
 const keepaliveMs = 30_000;
-/** …and give up when the answer takes longer than this. */
+/** The session is closed if a ping is not acknowledged within this time. */
 const keepaliveTimeoutMs = 10_000;
-/** A connection that takes no byte for so long is dead. */
+/** The session is closed if writes make no progress for this long. */
 const writeTimeoutMs = 10_000;
 /** How long a peer may take to acknowledge a stream, as in newer versions of the protocol. */
 const openTimeoutMs = 75_000;
-/** How long a peer may keep its half of a stream that ended here, as in newer versions of the protocol. */
+/** How long a peer may keep a half-closed stream open, as in newer yamux versions. */
 const closeTimeoutMs = 300_000;
-/** Streams of ours that the peer has not acknowledged yet, those without a first byte included; it refuses more. */
+/** The maximum number of unacknowledged outgoing streams, including unannounced ones. The peer rejects more. */
 const unacknowledgedMax = 256;
 const lastStreamId = 0xffff_ffff;
 
-/** Streams that a peer may have open at once; a client needs one for each request that waits. */
+/** The maximum number of concurrent streams. A client needs one for each blocking query. */
 export const yamuxStreamsMax = 2048;
-/** Bytes of all streams of a session that came and nobody took. A well-behaved client has next to none. */
+/** The limit on received but unread bytes across all streams of a session. A well-behaved client has almost none. */
 const unreadBytesMax = 4 * 1024 * 1024;
-/** Bytes a connection may owe to a peer that does not read, before it is given up: data stops far below it. */
+/**
+ * The session is closed if this many bytes are queued for a peer that does not read. Backpressure stops data frames far
+ * below it.
+ */
 const owedBytesMax = 8 * 1024 * 1024;
 
-/** What goes wrong in the session itself. The texts are those that clients match on. */
+/** A session-level failure. Clients match on these messages. */
 export class YamuxError extends Error {
   constructor(message: string) {
     super(message);
@@ -72,13 +75,15 @@ export class YamuxError extends Error {
 
 export interface YamuxOptions {
   readonly clock: Clock;
-  /** Who dialled numbers its streams 1, 3, 5…, who accepted 2, 4, 6…. */
+  /** The client uses odd stream IDs and the server uses even ones. */
   readonly role: 'client' | 'server';
-  /** Takes a stream that the peer opens; without it they are refused. */
+  /** Handles a stream that the peer opens. Without a handler, incoming streams are reset. */
   readonly onStream?: (stream: Stream) => void;
-  /** Another stream can be opened where {@link YamuxSession.crowded} said that none can. */
+  /** Called when a slot for a new stream becomes free (see {@link YamuxSession.crowded}). */
   readonly onRoom?: () => void;
-  /** The session is over and all its streams with it. @param error why, when it did not end in order. */
+  /**
+   * Called when the session and all its streams have closed. @param error The cause, or null after a graceful close.
+   */
   readonly onClose?: (error: Error | null) => void;
 }
 
@@ -86,30 +91,33 @@ export class YamuxSession {
   readonly #connection: Stream;
   readonly #options: YamuxOptions;
   readonly #streams = new Map<number, YamuxStream>();
-  /** Streams that have bytes to send and room in their window, in the order they take turns. */
+  /** The streams that have queued data and send window, in round-robin order. */
   readonly #ready = new Set<YamuxStream>();
   readonly #parser: FrameParser;
-  /** Whose the payload under way is; one of its number that is opened meanwhile has not taken window for it. */
+  /**
+   * The target of the current payload. It is not looked up by ID, because a stream opened later with that ID has
+   * reserved no window for it.
+   */
   #receiving: YamuxStream | undefined;
   #nextId: number;
   #unacknowledged = 0;
   #unread = 0;
-  /** The peer takes no further streams. */
+  /** Whether the peer has sent GoAway and accepts no more streams. */
   #refused = false;
   #closed = false;
-  /** The connection asked to wait for its drain. */
+  /** Whether the connection is waiting for a drain. */
   #full = false;
   #writeTimer: Timer | undefined;
   #owedAtTimer = 0;
   #pingTimer: Timer | undefined;
   #pingValue = 0;
   #pingAnswered = true;
-  /** Calls into the session that are on the stack; the outermost one flushes. */
+  /** The nesting depth of `run`. The outermost call flushes. */
   #depth = 0;
   #batch: Uint8Array[] = [];
   #batchBytes = 0;
 
-  /** Takes over `connection`. */
+  /** Takes ownership of `connection`. */
   constructor(connection: Stream, options: YamuxOptions) {
     this.#connection = connection;
     this.#options = options;
@@ -139,7 +147,7 @@ export class YamuxSession {
     return this.#closed;
   }
 
-  /** Whether {@link open} can succeed: the session lives and the peer still takes streams. */
+  /** Whether {@link open} can succeed, which requires an open session and a peer that still accepts streams. */
   get usable(): boolean {
     return !this.#closed && !this.#refused && this.#nextId <= lastStreamId;
   }
@@ -149,14 +157,14 @@ export class YamuxSession {
     return this.#unacknowledged >= unacknowledgedMax;
   }
 
-  /** Streams that are open now. */
+  /** The number of open streams. */
   get streamCount(): number {
     return this.#streams.size;
   }
 
   /**
-   * A new stream to the peer. It is announced with its first byte, so an unused one costs nothing.
-   * @throws YamuxError `session shutdown`, `streams exhausted`, or that the peer takes no more.
+   * Opens a stream. It is announced with its first byte, so an unused stream costs nothing.
+   * @throws YamuxError `session shutdown` or `streams exhausted`, or if the peer accepts no more streams.
    */
   open(): Stream {
     if (this.#closed) throw new YamuxError('session shutdown');
@@ -164,7 +172,7 @@ export class YamuxSession {
     if (this.#nextId > lastStreamId || this.crowded || this.#streams.size >= yamuxStreamsMax) {
       throw new YamuxError('streams exhausted');
     }
-    // Counted now and not when it is announced: many may be opened before the first of them is written to.
+    // The stream is counted now rather than on announcement, because many may be opened before the first is written to.
     this.#unacknowledged++;
     const stream = new YamuxStream(this, this.#nextId, this.#connection, 'local');
     this.#nextId += 2;
@@ -172,12 +180,12 @@ export class YamuxSession {
     return stream;
   }
 
-  /** Ends the session and its streams; like the peer it says nothing but the end of the connection. */
+  /** Closes the session and its streams. Like hashicorp/yamux, it closes the connection without sending GoAway. */
   close(): void {
     this.#close(null);
   }
 
-  /** @internal Runs one step; what it has to send leaves in one write at the end of the outermost step. */
+  /** @internal Runs one step. The frames that it produces are sent in one write when the outermost step ends. */
   run(step: () => void): void {
     this.#depth++;
     try {
@@ -193,12 +201,12 @@ export class YamuxSession {
     return this.#options.clock;
   }
 
-  /** @internal Announces a stream of ours. */
+  /** @internal Sends the SYN of an outgoing stream. */
   announce(stream: YamuxStream): void {
     this.#send(frameWindow, flagSyn, stream.id, 0);
   }
 
-  /** @internal A stream of ours is acknowledged, or gone before it was. */
+  /** @internal Called when an outgoing stream is acknowledged, or closes before that. */
   acknowledged(): void {
     this.#unacknowledged--;
     this.#options.onRoom?.();
@@ -209,7 +217,7 @@ export class YamuxSession {
     this.#send(frameWindow, flags, id, delta);
   }
 
-  /** @internal Marks that the stream has something to send and may. */
+  /** @internal Schedules a stream that has queued data and send window. */
   wantsToSend(stream: YamuxStream): void {
     this.#ready.add(stream);
     this.#pump();
@@ -221,13 +229,13 @@ export class YamuxSession {
     if (this.#streams.get(stream.id) === stream) this.#streams.delete(stream.id);
   }
 
-  /** @internal Counts what came and waits in a stream for its reader. */
+  /** @internal Tracks the received bytes that the streams' readers have not consumed yet. */
   unreadChanged(bytes: number): void {
     this.#unread += bytes;
     if (this.#unread > unreadBytesMax) this.#violation('more data than anybody reads');
   }
 
-  /** @internal Ends the session for what the peer did. */
+  /** @internal Closes the session because of a protocol error by the peer. */
   peerViolation(problem: string): void {
     this.#violation(problem);
   }
@@ -260,7 +268,7 @@ export class YamuxSession {
     if ((head.flags & flagSyn) !== 0) this.#accept(head.id);
     const stream = this.#streams.get(head.id);
     if (head.type === frameData) this.#receiving = stream;
-    // Frames for streams that are gone here may still be on their way: they are read over.
+    // Frames for locally closed streams may still be in flight and are skipped.
     if (this.#closed || stream === undefined) return;
     if ((head.flags & flagAck) !== 0) stream.onAck();
     if (head.type === frameData) {
@@ -302,7 +310,7 @@ export class YamuxSession {
     });
   }
 
-  /** Lets the streams that wait send in turns until the connection is full. */
+  /** Sends frames from the ready streams in round-robin order until the connection is full. */
   #pump(): void {
     while (!this.#full && !this.#closed) {
       const next = this.#ready.values().next();
@@ -349,7 +357,7 @@ export class YamuxSession {
     if (this.#writeTimer === undefined) this.#watchWrite();
   }
 
-  /** A connection that moves is given time; one that takes nothing is dead. */
+  /** Closes the session if the write queue does not shrink within the write timeout. */
   #watchWrite(): void {
     this.#owedAtTimer = this.#connection.queuedBytes;
     this.#writeTimer = this.#options.clock.after(writeTimeoutMs, () => {
@@ -389,16 +397,16 @@ class YamuxStream implements Stream {
   readonly #session: YamuxSession;
   #events: StreamEvents | undefined;
   #paused = false;
-  /** What came and is not delivered yet. */
+  /** Received data that has not been delivered yet. */
   readonly #inbox = new ByteQueue();
   #consumed = 0;
   #receiveWindow = windowBytes;
   #sendWindow = windowBytes;
   readonly #outbox: Uint8Array[] = [];
   #queued = 0;
-  /** `write` answered false, so the writer waits for `onDrain`. */
+  /** Whether `write` has returned false, so that the writer is waiting for `onDrain`. */
   #writerWaits = false;
-  /** For streams of ours: not announced, then waiting for the acknowledgement. */
+  /** The handshake state. An outgoing stream is first unannounced and then waits for the ACK. */
   #opening: 'unannounced' | 'announced' | 'done';
   #ended = false;
   #finSent = false;
@@ -467,7 +475,7 @@ class YamuxStream implements Stream {
     });
   }
 
-  /** Whether bytes wait and the window has room for some. */
+  /** Whether the stream has queued data and send window. */
   get canSend(): boolean {
     return this.#queued > 0 && this.#sendWindow > 0 && !this.#closed;
   }
@@ -484,7 +492,7 @@ class YamuxStream implements Stream {
     return first.subarray(0, size);
   }
 
-  /** The session took what it could. */
+  /** Called when the session has sent all that the queue and window allow. */
   onSent(): void {
     if (this.#ended) this.#sendFin();
     if (!this.#writerWaits || this.#queued > streamQueueBytesMax / 2 || this.#closed) return;
@@ -499,7 +507,7 @@ class YamuxStream implements Stream {
     this.#session.acknowledged();
   }
 
-  /** @returns false when the window would be beyond what the protocol can mean. */
+  /** @returns False if the window would exceed the protocol maximum. */
   onWindow(delta: number): boolean {
     this.#sendWindow += delta;
     if (this.#sendWindow > windowBytesMax) return false;
@@ -507,7 +515,7 @@ class YamuxStream implements Stream {
     return true;
   }
 
-  /** Makes room for a data frame that was announced; false when the peer had none left. */
+  /** Reserves receive window for an incoming data frame. Returns false if the frame exceeds the window. */
   takeWindow(bytes: number): boolean {
     if (bytes > this.#receiveWindow) return false;
     this.#receiveWindow -= bytes;
@@ -515,14 +523,14 @@ class YamuxStream implements Stream {
   }
 
   deliver(bytes: Uint8Array): void {
-    // What follows the end is no part of the stream.
+    // Data after FIN is discarded.
     if (this.#closed || this.#finReceived) return;
     this.#inbox.push(bytes);
     this.#session.unreadChanged(bytes.length);
     this.#deliver();
   }
 
-  /** @returns false when the peer had ended it before. */
+  /** @returns False if a FIN was already received. */
   onFin(): boolean {
     if (this.#finReceived) return false;
     this.#finReceived = true;
@@ -550,14 +558,14 @@ class YamuxStream implements Stream {
   #sendFin(): void {
     if (this.#queued > 0 || this.#finSent || this.#closed) return;
     this.#finSent = true;
-    // Never announced: there is nothing to end on the other side.
+    // The stream was never announced, so the peer needs no FIN.
     if (this.#opening === 'unannounced') return this.#finish(null);
     this.#session.sendWindow(this.id, flagFin, 0);
     if (this.#endDelivered) return this.#finish(null);
     this.#closeTimer = this.#session.clock.after(closeTimeoutMs, () => this.destroy());
   }
 
-  /** Hands on what came, while there is somebody who takes it. */
+  /** Delivers buffered data while there is a subscriber and the stream is not paused. */
   #deliver(): void {
     if (this.#delivering || this.#events === undefined) return;
     this.#delivering = true;
@@ -615,18 +623,18 @@ interface FrameHead {
   readonly type: number;
   readonly flags: number;
   readonly id: number;
-  /** Payload bytes of a data frame; window, ping value or code of the others. */
+  /** The payload size of a data frame. In other frames it is the window delta, ping value or error code. */
   readonly length: number;
 }
 
 interface FrameEvents {
   frame(head: FrameHead): void;
-  /** A piece of the payload of a data frame, as it comes. */
+  /** Receives each chunk of a data frame's payload on arrival. */
   payload(bytes: Uint8Array): void;
   payloadEnd(head: FrameHead): void;
 }
 
-/** Cuts the bytes of a connection into frames, however they were split on the way. */
+/** Splits the bytes of a connection into frames, regardless of chunk boundaries. */
 class FrameParser {
   readonly #events: FrameEvents;
   readonly #head = Buffer.alloc(headerBytes);
