@@ -1,6 +1,6 @@
 /**
- * Requests that end the process of a real server, because it does not look before it follows a null. What a user sends
- * through us must not do that.
+ * Rejects requests that would crash a Consul server with a nil pointer dereference, so that users cannot trigger those
+ * crashes through this agent.
  */
 import { CallError, type CallName, type CallRequest } from '../model/index.ts';
 import type { ServersCallName } from '../rpc/index.ts';
@@ -12,7 +12,7 @@ const problems: { readonly [M in CallName]?: (request: CallRequest<M>) => string
   'Intention.Match': ({ Match }) => isNull(Match) && 'Match must be given',
   'Txn.Apply': ({ Ops }) => hasNull(Ops) && 'Ops must not hold null',
   'ConnectCA.ConfigurationSet': ({ Config }) => isNull(Config) && 'Config must be given',
-  // The keys of servers are asked for at servers only.
+  // Keyring operations are accepted only on server agents.
   'Internal.KeyringOperation': () => 'keyring operations must run against a server node',
 };
 

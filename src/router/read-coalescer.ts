@@ -1,7 +1,7 @@
 /**
- * Reads that many ask alike at the same time travel once. Some of a kind are under way at a time; who comes then waits for
- * the next one, which begins after his question: he is told what was true when he asked, or something newer, as if he had
- * sent it himself.
+ * Coalesces identical concurrent reads. A limited number of identical requests may be in flight. Further callers wait
+ * and share the next request, which starts after their call, so the response is at least as fresh as that of a request
+ * of their own.
  */
 import {
   type AnyCallReply,
@@ -12,12 +12,12 @@ import {
 } from '../rpc/index.ts';
 
 /**
- * Alike under way at a time. A second one begins at once, so that two clients who ask the same are as quick as two who do
- * not.
+ * The maximum number of identical requests in flight. Allowing two keeps a second client from being delayed by the
+ * first.
  */
 const alikeMax = 2;
 
-/** What clients of front doors ask over and over. Their answers are the same for all who send the same. */
+/** The reads that API clients repeat frequently. Their responses depend only on the request. */
 const sharedCalls: ReadonlySet<ServersCallName> = new Set<ServersCallName>([
   'Catalog.ListNodes',
   'Catalog.ListServices',
@@ -40,7 +40,7 @@ interface Alike {
   next: Group | undefined;
 }
 
-/** Those who wait for the next one. */
+/** The callers that are waiting for the next request. */
 class Group {
   readonly #members = new Set<Member>();
   readonly #abort = new AbortController();

@@ -1,19 +1,21 @@
 /**
- * Which failures another try may mend. The peer tries again only where there is no leader; here also where it is
- * certain that nothing was done, and reads wherever a connection was lost: another server may well answer.
+ * Decides which failed calls are retried. Consul retries only when there is no leader. Portolan also retries calls that
+ * certainly had no effect, and reads after any lost connection, because another server may respond.
  */
 import { CallError, leaderTooBusy, noKnownServers, rpcRateLimitExceeded, serverTooBusy } from '../model/index.ts';
 import { callKinds, mayRetry, RpcError, type ServersCallName } from '../rpc/index.ts';
 
-/** Whether a call may be made twice: it changes nothing. An event that is fired twice happens twice. */
+/**
+ * Returns whether a call has no side effects and can be repeated. A repeated `EventFire` would fire the event twice.
+ */
 export function isRead(method: ServersCallName): boolean {
   return callKinds[method] !== 'write' && method !== 'Internal.EventFire';
 }
 
-// Servers of ours tell how a call ended that they made in turn. Those of Consul, and failures that are no call's, are
-// known by their texts.
+// Portolan servers report the outcome of a forwarded call in a structured field. Errors from Consul servers, and errors
+// that do not come from a forwarded call, are recognized by their text.
 
-/** Said by a server that could not pass the call on to its leader, or that is not the leader any more: nothing was done. */
+/** Errors from a server that could not forward the call or is no longer the leader. The call had no effect. */
 const undone = [
   'rpc error getting client: ',
   "lead thread didn't get connection",
@@ -21,10 +23,14 @@ const undone = [
   'Not ready to serve consistent reads',
 ];
 
-/** Said by a server that lost its leader, or its connection to it, while it waited: something may have been done. */
+/**
+ * Errors from a server that lost its leader, or the connection to it, during the call. The call may have had an effect.
+ */
 const unknown = ['rpc error making call: EOF', 'leadership lost', 'raft is already shutdown'];
 
-/** Whether a server has refused because it has too much to do: nothing was done, and tries must become rarer. */
+/**
+ * Returns whether a server rejected the call because of overload. The call had no effect, and retries must back off.
+ */
 export function isTooBusy(error: unknown): boolean {
   return error instanceof RpcError && error.kind === 'server' && busy.some((text) => error.message.includes(text));
 }
@@ -32,9 +38,9 @@ export function isTooBusy(error: unknown): boolean {
 const busy = [serverTooBusy, leaderTooBusy];
 
 /**
- * What may follow a failed try:
- * - `elsewhere`: another server at once; that one has failed, or has too much to do.
- * - `later`: any server after a pause; they look for a leader.
+ * Decides how to retry a failed call:
+ * - `elsewhere`: immediately on another server, because this one has failed or is overloaded.
+ * - `later`: on any server after a pause, because the servers are electing a leader.
  * - `never`.
  */
 export function nextTry(error: unknown, read: boolean): 'elsewhere' | 'later' | 'never' {
@@ -43,26 +49,28 @@ export function nextTry(error: unknown, read: boolean): 'elsewhere' | 'later' | 
   if (isTooBusy(error)) return error.message.includes(serverTooBusy) ? 'elsewhere' : 'later';
   if (error.behind === 'connect' || error.behind === 'stream') return 'later';
   if (error.behind === 'lost' && read) return 'later';
-  // A datacenter that is out of reach was tried long enough, and is so for most servers of this one.
+  // The server has already retried the unreachable datacenter, and most other local servers cannot reach it either.
   if (error.behind === 'away') return 'never';
   if (answered && undone.some((text) => error.message.includes(text))) return 'later';
-  // The prefix that every failed call gets is not what a server says about its own call.
+  // A match at index 0 is the prefix that this client adds to every error, not the server's report of a forwarded call.
   if (answered && read && unknown.some((text) => error.message.indexOf(text) > 0)) return 'later';
   if (!mayRetry(error, read)) return 'never';
   return answered ? 'later' : 'elsewhere';
 }
 
-/** Whatever was asked, it was not for that. */
+/** Errors that are unrelated to the content of the request. */
 const troubles = ['No cluster leader', noKnownServers, rpcRateLimitExceeded, ...busy, ...undone, ...unknown];
 
-/** Whether a server, and not what was asked of it, is the reason: the next call should go to another. */
+/**
+ * Returns whether the server rather than the request caused the error, so that the next call should use another server.
+ */
 export function isServersFault(error: unknown): boolean {
   const cause = error instanceof CallError ? error.cause : error;
   if (!(cause instanceof RpcError)) {
     return error instanceof CallError && troubles.some((text) => error.message.includes(text));
   }
   if (cause.kind === 'aborted') return false;
-  // Others may reach that datacenter.
+  // Other servers may be able to reach that datacenter.
   if (cause.behind === 'away') return true;
   return cause.kind !== 'server' || nextTry(cause, true) !== 'never';
 }

@@ -1,7 +1,7 @@
 /**
- * A client agent's way to the servers: every named call travels to one of those that gossip knows. The first of the
- * list gets all calls until it fails; while there is no leader a call is tried again for some seconds; from time to
- * time another server is turned to.
+ * Routes a client agent's RPCs to the servers discovered through gossip. The first server in the list receives all
+ * calls until it fails. While there is no leader, calls are retried for a few seconds. The list is rebalanced
+ * periodically.
  */
 import type { ConsulServer } from '../gossip/index.ts';
 import { type Clock, type Logger, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
@@ -33,12 +33,9 @@ import { SharedReads } from './read-coalescer.ts';
 import { isRead, isServersFault, isTooBusy, nextTry } from './retry.ts';
 import { rebalanceDelayMs, ServerList } from './server-list.ts';
 
-/**
- * A pause between two tries is random, up to this part of the time in which tries are made; while servers have too much
- * to do, twice as much each time.
- */
+/** The maximum random pause between retries, as a fraction of the hold timeout. It doubles with each overload error. */
 const pausePart = 1 / 16;
-/** Stands before what a server says. */
+/** The prefix of an error returned by a server. */
 const callFailed = 'rpc error making call: ';
 
 export interface RouterOptions {
@@ -48,32 +45,32 @@ export interface RouterOptions {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly callServer: CallServer;
-  /** Of `callServer`: connections to servers that are gone or silent are given up. */
+  /** The pool behind `callServer`. The router closes connections to removed or unresponsive servers. */
   readonly pool: Pick<RpcPool, 'forget'>;
-  /** For snapshots, which have a connection of their own. */
+  /** Dials the dedicated connection of a snapshot. */
   readonly dial: RpcDial;
   readonly datacenter: string;
   readonly limits: () => RpcLimits;
-  /** How long a call is tried again while there is no leader (`performance.rpc_hold_timeout`). */
+  /** How long a call is retried while there is no leader (`performance.rpc_hold_timeout`). */
   readonly rpcHoldTimeoutMs: number;
-  /** Members of the LAN pool. */
+  /** Returns the size of the LAN pool. */
   readonly memberCount: () => number;
-  /** Called when a server has come, or has come back: what failed may work now. */
+  /** Called when a server is added or comes back, so that failed operations can be retried. */
   readonly onServerUp?: () => void;
 }
 
 export interface Router {
-  /** Every named call travels to a server. */
+  /** Sends each call to a server. */
   readonly caller: ServersCaller;
-  /** Servers in the order in which they are turned to. */
+  /** The known servers, in order of preference. */
   readonly servers: readonly ConsulServer[];
-  /** A server of this datacenter is alive, or its tags or address have changed. Others are ignored. */
+  /** Adds a server or updates its tags and address. Servers of other datacenters are ignored. */
   addServer(server: ConsulServer): void;
-  /** A server has failed or left. */
+  /** Removes a server that has failed or left. */
   removeServer(server: Pick<ConsulServer, 'name'>): void;
   /**
    * Saves a snapshot, or restores the given one.
-   * @throws CallError, the signal's reason.
+   * @throws CallError, or the signal's reason if the call is aborted.
    */
   snapshot(
     request: { readonly Op: 'save' | 'restore'; readonly Datacenter: string; readonly Token: string } & {
@@ -81,11 +78,11 @@ export interface Router {
     },
     options?: { readonly archive?: Archive; readonly signal?: AbortSignal },
   ): Promise<{ readonly reply: SnapshotReply; readonly archive: AsyncIterable<Uint8Array> }>;
-  /** For `info`. */
+  /** Returns statistics for the `info` command. */
   stats(): Readonly<Record<string, string>>;
-  /** Begins to turn to another server from time to time. */
+  /** Starts periodic rebalancing. */
   start(): void;
-  /** Calls that come later fail. Those that run end with the pool. */
+  /** Makes later calls fail. Calls in flight end when the pool is closed. */
   stop(): void;
 }
 
@@ -100,7 +97,7 @@ class ClientRouter implements Router {
   readonly #managerLogger: Logger;
   readonly #list: ServerList;
   readonly #limit: RateLimit;
-  /** Servers that are being asked whether they are there. */
+  /** The servers with a liveness ping in flight. */
   readonly #asked = new Set<string>();
   readonly #stopped = new AbortController();
   #rebalanceTimer: Timer | undefined;
@@ -193,7 +190,8 @@ class ClientRouter implements Router {
       } catch (error) {
         signal?.throwIfAborted();
         failure = this.#failed(server, method, error);
-        // A query that has waited for minutes has as much time to find another server as one that fails at once.
+        // The hold timeout starts at the first failure, so a blocking query that has waited for minutes still gets its
+        // retries.
         giveUpMs ??= clock.monotonicMs() + rpcHoldTimeoutMs;
         const next = nextTry(error, read);
         if (next === 'never' || clock.monotonicMs() >= giveUpMs) throw failure;
@@ -210,7 +208,7 @@ class ClientRouter implements Router {
     }
   }
 
-  /** @throws CallError */
+  /** Selects a server and consumes a rate limit token. @throws CallError */
   #take(tried: ReadonlySet<string>): ConsulServer {
     const { metrics } = this.#options;
     const server = this.#list.next(tried);
@@ -241,23 +239,23 @@ class ClientRouter implements Router {
     );
   }
 
-  /** Counts and tells a failure, and turns to another server if this one is the reason. */
+  /** Counts and logs a failure, and rotates the server list if the server caused it. */
   #failed(server: ConsulServer, method: string, error: unknown): CallError {
     if (!(error instanceof RpcError)) throw error;
-    // A server of ours has said already what became of its own call: no need to tell that this one failed, too.
+    // A Portolan server has already described the failure of its forwarded call, so the outer prefix is redundant.
     const message = error.behind === undefined ? error.message : error.message.replace(callFailed, '');
     const failure = new CallError(message, { cause: error });
     const fault = isServersFault(error);
     this.#options.metrics.count(['client', 'rpc', 'failed'], 1, [{ name: 'server', value: server.name }]);
     const fields = { method, server: hostPort(server.address, server.port), error: error.message };
-    // What a server refuses is told where it was asked for.
+    // A rejected request is logged only at debug level, because the caller reports it.
     if (fault) this.#logger.error('RPC failed to server', fields);
     else this.#logger.debug('RPC failed to server', fields);
     if (fault) this.#list.failed(server.name);
     return failure;
   }
 
-  /** Whether a silent server is there at all; if not, nobody shall wait for it any longer. */
+  /** Pings a slow server. If the ping fails, its connection is closed so that pending calls stop waiting. */
   async #ask(server: ConsulServer): Promise<void> {
     if (this.#asked.has(server.name)) return;
     this.#asked.add(server.name);
@@ -309,7 +307,7 @@ function samePlace(a: ConsulServer, b: ConsulServer): boolean {
   return a.address === b.address && a.port === b.port && a.id === b.id;
 }
 
-/** As the peer's log names a server. */
+/** Formats a server as Consul's logs do. */
 function describe({ name, address, port, datacenter }: ConsulServer): string {
   return `${name} (Addr: tcp/${hostPort(address, port)}) (DC: ${datacenter})`;
 }
@@ -319,12 +317,12 @@ interface Waits {
   readonly MaxQueryTime?: number;
 }
 
-/** The same request for another server, which shall wait no longer than the first would have. */
+/** Reduces the wait time of a retried blocking query by the time that it has already waited. */
 function withRestOfWait<R>(request: R, waitedMs: number): R {
   const { MaxQueryTime = 0 } = (request ?? {}) as Waits;
   if (MaxQueryTime <= 0 || !waits(request)) return request;
   return { ...request, MaxQueryTime: Math.max(shortestWaitNs, MaxQueryTime - Math.round(waitedMs * 1e6)) };
 }
 
-/** Nothing at all would mean the longest wait. */
+/** The wait must stay positive, because 0 selects the long default wait. */
 const shortestWaitNs = 1e6;

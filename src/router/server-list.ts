@@ -1,14 +1,14 @@
 /**
- * The servers a client knows, in the order in which it turns to them: all calls go to the first, one that fails goes to
- * the end. From time to time the list is shuffled, so that clients spread anew over servers that came back; how often
- * follows from what that costs the servers.
+ * Keeps a client's servers in order of preference. All calls go to the first server, and a failed server moves to the
+ * end. The list is shuffled periodically so that clients spread over servers that have come back. The interval depends
+ * on the connection load that this causes.
  */
 import type { ConsulServer } from '../gossip/index.ts';
 import { type Random, shuffled } from '../interfaces/index.ts';
 
-/** A client stays with its server for so long at least, and up to half as much again at random (ms). */
+/** The minimum time that a client stays with one server, in ms. Up to 50% jitter is added. */
 export const connectionUseMsMin = 120_000;
-/** New connections that all clients together may cause, a second and server. */
+/** The number of new connections per second and server that rebalancing may cause across all clients. */
 const rebalancesPerSecond = 64;
 
 export class ServerList {
@@ -27,12 +27,12 @@ export class ServerList {
     return this.#servers.length;
   }
 
-  /** The first server that is none of `tried`. */
+  /** Returns the first server that is not in `tried`. */
   next(tried?: ReadonlySet<string>): ConsulServer | undefined {
     return this.#servers.find(({ name }) => tried?.has(name) !== true);
   }
 
-  /** Puts a server at the end, or in the place of what was known by its name. @returns what was known. */
+  /** Appends a server, or replaces the entry with the same name. @returns The replaced entry. */
   add(server: ConsulServer): ConsulServer | undefined {
     const at = this.#servers.findIndex(({ name }) => name === server.name);
     if (at < 0) {
@@ -44,13 +44,15 @@ export class ServerList {
     return known;
   }
 
-  /** @returns what was known by the name. */
+  /** @returns The removed entry. */
   remove(name: string): ConsulServer | undefined {
     const at = this.#servers.findIndex((server) => server.name === name);
     return at < 0 ? undefined : this.#servers.splice(at, 1)[0];
   }
 
-  /** Turns to the next server, if it is the first that has failed: of many calls to one server the first to fail does. */
+  /**
+   * Moves a failed server to the end if it is first. Of several concurrent failures, only the first rotates the list.
+   */
   failed(name: string): void {
     if (this.#servers[0]?.name === name) this.#servers.push(this.#servers.shift()!);
   }
@@ -60,7 +62,9 @@ export class ServerList {
     return shuffled(this.#servers, this.#random);
   }
 
-  /** Takes an order of {@link shuffled}, `first` at its head; servers that came or went meanwhile are respected. */
+  /**
+   * Applies an order from {@link shuffled} with `first` at the front. Servers added or removed in the meantime stay so.
+   */
   reorder(order: readonly ConsulServer[], first: string): void {
     const places = new Map(order.map(({ name }, at) => [name, name === first ? -1 : at]));
     const place = ({ name }: ConsulServer): number => places.get(name) ?? order.length;
@@ -72,7 +76,7 @@ export class ServerList {
   }
 }
 
-/** Time until the next rebalance (ms): more in large clusters, so that servers are not flooded with connections. */
+/** Returns the time until the next rebalance, in ms. It grows with the cluster size to limit the connection rate. */
 export function rebalanceDelayMs(members: number, servers: number, random: Random): number {
   const useMs = connectionUseMsMin * (1 + random.next() / 2);
   return Math.max(useMs, (members / (rebalancesPerSecond * Math.max(1, servers))) * 1000);
