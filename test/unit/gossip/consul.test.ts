@@ -58,26 +58,26 @@ const server: ServerTagFacts = {
   useTls: false,
 };
 
-describe('tags are the recorded ones', () => {
-  test('of a client', () => {
+describe('tags match the Consul recordings', () => {
+  test('for a client', () => {
     expect(consulClientTags(client)).toEqual(recorded.get('consul-client'));
   });
 
-  test('of a server in its LAN, where expecting one server means bootstrap', () => {
+  test('for a LAN server, where bootstrap_expect = 1 means bootstrap', () => {
     const tags = consulServerTags({ ...server, bootstrapExpect: 1 }, 'lan');
     expect(tags).toEqual(recorded.get('consul-server-lan-bootstrap-expect-1'));
   });
 
-  test('of a server in the WAN', () => {
+  test('for a WAN server', () => {
     expect(consulServerTags({ ...server, bootstrap: true }, 'wan')).toEqual(recorded.get('consul-server-wan'));
   });
 
-  test('of a server that joined', () => {
+  test('for a server that joined an existing cluster', () => {
     const wanted = recorded.get('consul-server-lan-joined')!;
     expect(consulServerTags({ ...server, nodeId: wanted['id']! }, 'lan')).toEqual(wanted);
   });
 
-  test('of a server that waits for three, with ACLs and TLS', () => {
+  test('for a server with bootstrap_expect = 3, ACLs and TLS', () => {
     const wanted = recorded.get('consul-server-expect3-acl-tls')!;
     const tags = consulServerTags(
       {
@@ -95,15 +95,15 @@ describe('tags are the recorded ones', () => {
     expect(tags).toEqual(wanted);
   });
 
-  test('with a short revision behind the version', () => {
+  test('with a shortened revision after the version', () => {
     expect(consulClientTags({ ...client, revision: '0123456789abcdef' })['build']).toBe('1.8.7:01234567');
   });
 });
 
-describe('a member is a server', () => {
+describe('server tags', () => {
   const tags = consulServerTags(server, 'lan');
 
-  test('when its tags say so', () => {
+  test('are parsed into a server', () => {
     expect(parseConsulServer(member('s1', { ...tags, expect: '3', sl_alpha: '10.0.0.1:8303' }))).toEqual({
       name: 's1',
       id: server.nodeId,
@@ -126,13 +126,13 @@ describe('a member is a server', () => {
     });
   });
 
-  test('of our kind when its build says so', () => {
+  test('identify a Portolan server by its build', () => {
     const ours = consulServerTags({ ...server, revision: ownRevision }, 'lan');
     expect(ours['build']).toBe('1.8.7:portolan');
     expect(parseConsulServer(member('s1', ours))).toMatchObject({ build: '1.8.7', isPortolan: true });
   });
 
-  test('also without what later or earlier versions have', () => {
+  test('may omit optional tags and include unknown ones', () => {
     const { acls: _, ft_fs: __, raft_vsn: ___, wan_join_port: ____, ...old } = tags;
     expect(parseConsulServer(member('s1', { ...old, ft_new: '1', anything: 'else' }))).toMatchObject({
       acls: '3',
@@ -143,60 +143,76 @@ describe('a member is a server', () => {
   });
 
   test.each([
-    ['a role', { role: 'node' }],
-    ['a port', { port: 'x' }],
-    ['a version', { vsn: '' }],
-    ['a number to expect', { expect: 'three' }],
-    ['a port in the WAN', { wan_join_port: '8302x' }],
-    ['a version of raft', { raft_vsn: '3.0' }],
-    ['a number for each feature', { ft_fs: 'yes' }],
-    ['a port for each segment', { sl_alpha: '10.0.0.1' }],
-    ['a build with three numbers', { build: '1.8' }],
-  ])('not without %s that can be read', (_, wrong) => {
+    ['role', { role: 'node' }],
+    ['port', { port: 'x' }],
+    ['protocol version', { vsn: '' }],
+    ['expect count', { expect: 'three' }],
+    ['WAN port', { wan_join_port: '8302x' }],
+    ['Raft version', { raft_vsn: '3.0' }],
+    ['feature value', { ft_fs: 'yes' }],
+    ['segment port', { sl_alpha: '10.0.0.1' }],
+    ['build version', { build: '1.8' }],
+  ])('are rejected with an invalid %s', (_, wrong) => {
     expect(parseConsulServer(member('s1', { ...tags, ...wrong }))).toBeNull();
   });
 
-  test('and has another name in the WAN', () => {
+  test('are advertised under the name node.dc in the WAN pool', () => {
     expect(wanName('s1', 'dc1')).toBe('s1.dc1');
   });
 });
 
-describe('a LAN pool', () => {
+describe('LAN merge validation', () => {
   const own = { nodeName: 'self', nodeId: 'id-self', datacenter: 'dc1', segment: '' };
   const node = (Name: string, tags: Readonly<Record<string, string>>, status?: MemberStatus): Member =>
     member(Name, { ...consulClientTags(client), id: '', ...tags }, status);
 
   test.each<[string, Member[], string | null]>([
-    ['members of our own', [node('a', { id: 'id-a' }), node('self', { id: 'id-self' })], null],
-    ['strangers without tags', [member('a', {})], null],
-    ['strangers of another role', [member('a', { role: 'web', dc: 'dc9' })], null],
+    ['accepts members of the same datacenter', [node('a', { id: 'id-a' }), node('self', { id: 'id-self' })], null],
+    ['accepts non-Consul members without tags', [member('a', {})], null],
+    ['accepts non-Consul members with another role', [member('a', { role: 'web', dc: 'dc9' })], null],
     [
-      'our id under another name',
+      'rejects the local node ID under another name',
       [node('a', { id: 'id-self' })],
       "Member 'a' has conflicting node ID 'id-self' with this agent's ID",
     ],
     [
-      'an id twice',
+      'rejects a duplicate node ID',
       [node('a', { id: 'x' }), node('b', { id: 'x' })],
       "Member 'b' has conflicting node ID 'x' with member 'a'",
     ],
-    ['an id twice of old builds', [node('a', { id: 'x', build: '0.8.4:' }), node('b', { id: 'x' })], null],
-    ['an id twice, but one has left', [node('a', { id: 'x' }, memberStatus.left), node('b', { id: 'x' })], null],
-    ['our id, left', [node('a', { id: 'id-self' }, memberStatus.left)], null],
-    ['a client of another datacenter', [node('c', { dc: 'dc9' })], "Member 'c' part of wrong datacenter 'dc9'"],
-    ['a client of no datacenter', [member('c', { role: 'node' })], "Member 'c' part of wrong datacenter ''"],
     [
-      'a server of another datacenter',
+      'accepts a duplicate node ID from an old build',
+      [node('a', { id: 'x', build: '0.8.4:' }), node('b', { id: 'x' })],
+      null,
+    ],
+    [
+      'accepts a duplicate node ID if one member has left',
+      [node('a', { id: 'x' }, memberStatus.left), node('b', { id: 'x' })],
+      null,
+    ],
+    ['accepts the local node ID on a member that has left', [node('a', { id: 'id-self' }, memberStatus.left)], null],
+    ['rejects a client of another datacenter', [node('c', { dc: 'dc9' })], "Member 'c' part of wrong datacenter 'dc9'"],
+    [
+      'rejects a client without a datacenter',
+      [member('c', { role: 'node' })],
+      "Member 'c' part of wrong datacenter ''",
+    ],
+    [
+      'rejects a server of another datacenter',
       [member('s', { ...consulServerTags(server, 'lan'), dc: 'dc2' })],
       "Member 's' part of wrong datacenter 'dc2'",
     ],
-    ['another segment', [node('c', { segment: 'x' })], "Member 'c' part of wrong segment 'x' (expected '')"],
-  ])('judges %s', (_, members, problem) => {
+    [
+      'rejects a member of another segment',
+      [node('c', { segment: 'x' })],
+      "Member 'c' part of wrong segment 'x' (expected '')",
+    ],
+  ])('%s', (_, members, problem) => {
     expect(lanMergeProblem(own, members)).toBe(problem);
   });
 });
 
-test('a WAN pool takes servers only', () => {
+test('the WAN pool accepts only servers', () => {
   const wan = member('s1.dc2', { ...consulServerTags(server, 'wan'), dc: 'dc2' });
   expect(wanMergeProblem([wan])).toBeNull();
   expect(wanMergeProblem([wan, member('c1', consulClientTags(client))])).toBe("Member 'c1' is not a server");

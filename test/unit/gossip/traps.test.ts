@@ -1,20 +1,20 @@
-// What has gone wrong between members of different makes, one by one. Those that have their test elsewhere:
+// Tests known interoperability pitfalls between gossip implementations. The pitfalls below are tested elsewhere:
 //
-//  1  incarnations, refuting one's past      memberlist.test.ts: one that restarts is alive again, refuting its past
-//  2  leaving in the right order             memberlist.test.ts: is seen as left by all, and the leaver still answers
-//                                            simulation/serf.test.ts: nobody holds for failed ... who leaves
-//  4  an answer is no admission              memberlist.test.ts: a refused merge leaves the joiner unaware ...
-//  5  encryption of packets and streams      vectors.test.ts: encryption.json
-//  6  strings as bin, floats for integers    memberlist.test.ts: odd encodings (msgpack-tolerance.json)
-//  7  coordinates as doubles                 coordinate-client.test.ts: travels as doubles, whole numbers too
-//  8  LZW                                    codec/lzw.test.ts: lzw.json
-//  9  what crashes peers, received           memberlist.test.ts: odd encodings
-// 10  key queries and relays are answered    queries.test.ts: a question about keys; an answer of another is passed on
-// 13  a stall of the event loop              memberlist.test.ts: a member that stalls suspects nobody when it wakes
-//                                            limits.test.ts: answers pings while it is flooded
-// 14  left and failed in the catalog         server/member-reconciler.test.ts
-// 15  odd versions of a record that left     memberlist.test.ts: versions that somebody cannot speak ...
-// 16  no order within a burst                recent-messages.test.ts: delivers nothing twice, in whatever order ...
+//  1  Refuting an old incarnation      memberlist.test.ts: lets a restarted member refute its death
+//  2  The order of leave messages      memberlist.test.ts: marks the member as left everywhere ...
+//                                      simulation/serf.test.ts: a leaving member is never reported as failed
+//  4  A join reply is not admission    memberlist.test.ts: does not add the node if the merge is rejected ...
+//  5  Packet and stream encryption     vectors.test.ts: encryption.json
+//  6  Strings as bin, ints as floats   memberlist.test.ts: unusual encodings (msgpack-tolerance.json)
+//  7  Coordinates as doubles           coordinate-client.test.ts: is encoded as doubles, even for integer values
+//  8  LZW                              codec/lzw.test.ts: lzw.json
+//  9  Input that crashes Go peers      memberlist.test.ts: unusual encodings
+// 10  Key queries and relays           queries.test.ts: a key query; a relayed response is forwarded unchanged
+// 13  Event loop stalls                memberlist.test.ts: declares no member dead after a local stall
+//                                      limits.test.ts: keeps responding to pings during a packet flood
+// 14  Left and failed in the catalog   server/leader/member-reconciler.test.ts
+// 15  Versions of a member that left   memberlist.test.ts: fails if the protocol versions are incompatible
+// 16  Reordering within a burst        recent-messages.test.ts: delivers no duplicates for any message order
 import { describe, expect, test } from 'vitest';
 import { decodeShape, encodeShape, MsgpackWriter } from '../../../src/codec/index.ts';
 import { createSerf, lanProfile, suspicionMinMs } from '../../../src/gossip/index.ts';
@@ -39,12 +39,12 @@ const mapped = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 10, 9, 9,
 const short = Uint8Array.of(10, 9, 9, 9);
 
 interface Peer {
-  /** Messages that reached it, type byte and body. */
+  /** The messages that it received, each with its type byte. */
   readonly heard: Uint8Array[];
   send(packet: Uint8Array): void;
 }
 
-/** A machine at 10.9.9.9 that sends raw bytes to a member. */
+/** Creates a host at 10.9.9.9 that sends raw packets to a member. */
 async function rawPeer(pool: Pool, to: { readonly address: string }): Promise<Peer> {
   const heard: Uint8Array[] = [];
   const socket = await pool.network.host('10.9.9.9').datagrams.bind({ address: '10.9.9.9', port }, (packet) =>
@@ -70,7 +70,7 @@ const aliveOf = (Node: string, Incarnation: number, Addr: Uint8Array): Uint8Arra
     Vsn: Uint8Array.of(1, 5, 2, 2, 5, 4),
   });
 
-/** What a member answers to a push/pull of these records. */
+/** Sends a push/pull with these records and returns the records in the reply. */
 async function exchange(pool: Pool, member: PoolMember, nodes: readonly Uint8Array[]) {
   const stream = await pool.settle(
     pool.network.host('10.9.9.8').streams.connect({ address: member.address, port }, { timeoutMs: 1_000 }),
@@ -93,8 +93,8 @@ async function exchange(pool: Pool, member: PoolMember, nodes: readonly Uint8Arr
   return message.nodes;
 }
 
-describe('trap 3: the bytes of an address', () => {
-  test('are told on as they came, and another form of them is another address', async () => {
+describe('pitfall 3: address bytes', () => {
+  test('are forwarded unchanged, and another encoding counts as a different address', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
     const peer = await rawPeer(pool, a);
@@ -115,7 +115,7 @@ describe('trap 3: the bytes of an address', () => {
   });
 });
 
-test('trap 9: no empty part is ever sent', async () => {
+test('pitfall 9: empty messages are never sent', async () => {
   const pool = new Pool(seed);
   const a = await pool.add('a', {
     delegate: { broadcasts: () => [new Uint8Array(), Uint8Array.of(7), new Uint8Array()] },
@@ -128,7 +128,7 @@ test('trap 9: no empty part is ever sent', async () => {
   for (const message of users) expect([...message]).toEqual([messageType.user, 7]);
 });
 
-test('trap 11: what is told on are the bytes that came, with fields that nobody here knows, and once', async () => {
+test('pitfall 11: a message is rebroadcast once and unchanged, including unknown fields', async () => {
   const pool = new Pool(seed);
   const host = pool.network.host('10.0.0.1');
   const serf = createSerf({
@@ -147,7 +147,7 @@ test('trap 11: what is told on are the bytes that came, with fields that nobody 
   await serf.start();
   const peer = await rawPeer(pool, { address: '10.0.0.1' });
   peer.send(aliveOf('x', 1, short));
-  // A map of one more field than ours has, keys in no order.
+  // The map has one unknown field, and its keys are unsorted.
   const known = encodeShape(userEvent, { LTime: 9, Name: 'deploy', Payload: null, CC: false });
   const writer = new MsgpackWriter();
   writer.encoded(Uint8Array.of(0x80 | 5, 0xa1, 0x5a, 0x01));
@@ -165,7 +165,7 @@ test('trap 11: what is told on are the bytes that came, with fields that nobody 
   await serf.shutdown();
 });
 
-test('trap 12: those that left count in the time of a suspicion', async () => {
+test('pitfall 12: members that left count toward the suspicion timeout', async () => {
   const pool = new Pool(seed);
   const a = await pool.add('a');
   const peer = await rawPeer(pool, a);
@@ -185,7 +185,7 @@ test('trap 12: those that left count in the time of a suspicion', async () => {
   expect(minMs).toBe(8_000);
   const accuse = (From: string): void =>
     peer.send(encodeMessage(messageType.suspect, suspect, { Node: 'x', From, Incarnation: 1 }));
-  // Three accusers, so that the shortest time holds.
+  // With three accusers, the minimum timeout applies.
   for (const from of ['gone1', 'gone2', 'gone3']) accuse(from);
   await pool.clock.advance(minMs - 100);
   expect(stateOf(a, 'x')).toBe('suspect');
@@ -193,7 +193,7 @@ test('trap 12: those that left count in the time of a suspicion', async () => {
   expect(stateOf(a, 'x')).toBe('dead');
 });
 
-test('trap 17: a push/pull is answered before it is merged, and the answer holds the one who answers', async () => {
+test('pitfall 17: the reply to a push/pull is sent before the merge and includes the responder', async () => {
   const pool = new Pool(seed);
   const a = await pool.add('a');
   const record = encodeShape(pushPullNode, {

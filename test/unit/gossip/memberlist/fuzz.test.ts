@@ -1,5 +1,5 @@
-// Broken packets and streams, plain and encrypted: a member drops them and lives. `PORTOLAN_FUZZ=10000000` for the
-// long run, `PORTOLAN_SEED=n` to begin elsewhere.
+// Checks that a member survives corrupted packets and streams, both plain and encrypted. Set `PORTOLAN_FUZZ=10000000`
+// for a long run and `PORTOLAN_SEED=n` for another seed.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -34,7 +34,7 @@ const corpus = (transport: 'udp' | 'tcp'): readonly Uint8Array[] =>
     .filter((vector) => vector.transport === transport)
     .map(({ hex, decoded }) => Buffer.from(decoded.encryption?.plainHex ?? hex, 'hex'));
 
-/** Some bytes changed, cut, doubled or mixed with another message. */
+/** Returns a random message with bytes changed, inserted, truncated or spliced from another message. */
 function mutate(random: SeededRandom, messages: readonly Uint8Array[]): Uint8Array {
   let bytes: Uint8Array = Buffer.from(messages[random.integer(messages.length)]!);
   for (let change = random.integer(5); change >= 0; change--) {
@@ -60,7 +60,7 @@ test.each([
   ['plain', undefined],
   ['encrypted', new Keyring([key])],
 ] as const)(
-  'packets, %s',
+  'a member survives corrupted %s packets',
   async (_, keyring) => {
     const random = new SeededRandom(seed);
     const pool = new Pool(seed);
@@ -85,7 +85,7 @@ test.each([
   ['plain', undefined],
   ['encrypted', new Keyring([key])],
 ] as const)(
-  'streams, %s',
+  'the reader parses or cleanly rejects corrupted %s streams',
   (_, keyring) => {
     const random = new SeededRandom(seed);
     const messages = corpus('tcp');

@@ -1,4 +1,5 @@
-// Each mechanism on its own: formulas against the recorded values, queues, keys, timers, the table of members.
+// Tests memberlist's components in isolation: formulas against recorded values, queues, keys, timers and the member
+// table.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as fc from 'fast-check';
@@ -59,7 +60,7 @@ function memberOf(name: string, state: MemberlistMember['state'] = 'alive'): Mem
 }
 
 describe('formulas', () => {
-  test.each(named('suspicionMin'))('shortest suspicion, multiplier $mult, $n members', (f) => {
+  test.each(named('suspicionMin'))('minimum suspicion timeout, multiplier $mult, $n members', (f) => {
     expect(suspicionMinMs(f.mult, f.n, f.probeIntervalMs)).toBe(f.resultMs);
   });
   test.each(named('suspicionRemaining'))('$confirmations of $k confirmations after $elapsedMs ms', (f) => {
@@ -80,7 +81,7 @@ describe('the broadcast queue', () => {
   const letters = (messages: readonly Uint8Array[]): string[] =>
     messages.map((message) => String.fromCharCode(message[0]!));
 
-  test('draws in the recorded order', () => {
+  test('returns messages in the recorded order', () => {
     const queue = queueOf(50);
     for (const [letter, length] of Object.entries({ a: 10, b: 30, c: 20, d: 30, e: 5 })) {
       queue.queue(text(length, letter), { name: letter });
@@ -97,7 +98,7 @@ describe('the broadcast queue', () => {
     expect(queue.length).toBe(0);
   });
 
-  test('a newer message of the same name replaces the older, which then is finished', () => {
+  test('replaces a message with a newer one of the same name and finishes the old one', () => {
     const queue = queueOf(1);
     const finished: string[] = [];
     queue.queue(text(3, 'x'), { name: 'n', onFinished: () => finished.push('x') });
@@ -107,7 +108,7 @@ describe('the broadcast queue', () => {
     expect(finished).toEqual(['x', 'y']);
   });
 
-  test('beyond its length it drops what was told most, then the oldest', () => {
+  test('drops the most transmitted and then the oldest messages on overflow', () => {
     const queue = queueOf(50, 3);
     const dropped: string[] = [];
     for (const letter of 'abcd') {
@@ -120,7 +121,7 @@ describe('the broadcast queue', () => {
     expect(queue.length).toBe(3);
   });
 
-  test('each message goes out as often as it should and no draw is larger than allowed', () => {
+  test('sends each message up to its transmit limit and respects the size limit', () => {
     fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 60 }), { minLength: 1, maxLength: 40 }),
@@ -154,7 +155,7 @@ describe('the broadcast queue', () => {
 describe('the keyring', () => {
   const key = (byte: number, length = 16): Uint8Array => new Uint8Array(length).fill(byte);
 
-  test('rotates: add, use, remove', () => {
+  test('supports rotation with add, use and remove', () => {
     const ring = new Keyring([key(1), key(2), key(1)]);
     expect(ring.keys).toEqual([key(1), key(2)]);
     ring.use(key(2));
@@ -165,7 +166,7 @@ describe('the keyring', () => {
     expect(ring.keys).toEqual([key(2), key(3, 32)]);
   });
 
-  test('refuses in the words of the peer', () => {
+  test("rejects invalid operations with memberlist's messages", () => {
     const ring = new Keyring([key(1)]);
     expect(() => ring.add(key(1, 15))).toThrow('key size must be 16, 24 or 32 bytes');
     expect(() => ring.use(key(9))).toThrow('Requested key is not in the keyring');
@@ -175,7 +176,7 @@ describe('the keyring', () => {
 });
 
 describe('local health', () => {
-  test('stays within its bounds and stretches intervals', () => {
+  test('stays within its bounds and scales intervals', () => {
     const awareness = new Awareness(8);
     awareness.apply(-1);
     expect(awareness.scale(1_000)).toBe(1_000);
@@ -190,7 +191,7 @@ describe('local health', () => {
     [3, 3, 0],
     [3, 1, 2],
     [1, 4, 0],
-  ])('%i nacks expected, %i received: %i worse', (expected, received, delta) => {
+  ])('with %i nacks expected and %i received, the score rises by %i', (expected, received, delta) => {
     expect(failedProbeDelta(expected, received)).toBe(delta);
   });
 });
@@ -214,11 +215,11 @@ describe('a suspicion', () => {
   };
 
   test.each([
-    ['three members cannot confirm: the shortest time', 3, [], 4_000],
-    ['four members, nobody confirms: the longest time', 4, [], 24_000],
-    ['one confirmation', 4, [[1_000, 'x']], 11_381],
+    ['uses the minimum timeout in a pool of three, where no member can confirm', 3, [], 4_000],
+    ['uses the maximum timeout in a pool of four without confirmations', 4, [], 24_000],
+    ['is shortened by one confirmation', 4, [[1_000, 'x']], 11_381],
     [
-      'two confirmations',
+      'reaches the minimum timeout with two confirmations',
       4,
       [
         [1_000, 'x'],
@@ -227,7 +228,7 @@ describe('a suspicion', () => {
       4_000,
     ],
     [
-      'late confirmations end it at once',
+      'expires immediately on late confirmations',
       4,
       [
         [6_000, 'x'],
@@ -239,7 +240,7 @@ describe('a suspicion', () => {
     expect(run(n, confirmations).firedMs).toBe(firedMs);
   });
 
-  test('the same accuser counts once, the first never, and not more than needed', () => {
+  test('counts each accuser once, excludes the first and stops at the required number', () => {
     const { accepted } = run(10, [
       [1, 'first'],
       [2, 'x'],
@@ -251,7 +252,7 @@ describe('a suspicion', () => {
   });
 });
 
-test('a late timer gives packets a moment before it acts, one in time does not', () => {
+test('a late timer waits for queued packets, and a punctual timer does not', () => {
   const clock = new VirtualClock();
   const host = new SimNetwork({ clock, random: new SeededRandom(1) }).host('10.0.0.1');
   const firedMs: number[] = [];
@@ -265,7 +266,7 @@ test('a late timer gives packets a moment before it acts, one in time does not',
   expect(firedMs).toEqual([1_000, 4_550]);
 });
 
-describe('the table of members', () => {
+describe('the member table', () => {
   const tableOf = (count: number): MemberTable => {
     const table = new MemberTable(new SeededRandom(3));
     for (let i = 0; i < count; i++) table.add(new MemberRecord(memberOf(`m${i}`), 0));
@@ -274,7 +275,7 @@ describe('the table of members', () => {
   const anyone = (): boolean => true;
   const nobody = (): boolean => false;
 
-  test('a round asks everyone once, whatever is drawn meanwhile', () => {
+  test('probes every member once per round, even with random selections in between', () => {
     const table = tableOf(50);
     for (let round = 0; round < 3; round++) {
       const asked = Array.from({ length: 50 }, () => {
@@ -285,7 +286,7 @@ describe('the table of members', () => {
     }
   });
 
-  test('drawing finds all that fit, each once, and evenly', () => {
+  test('selects all matching members uniformly and without duplicates', () => {
     const table = tableOf(20);
     const odd = ({ name }: MemberRecord): boolean => Number(name.slice(1)) % 2 === 1;
     expect(new Set(table.choose(30, odd)).size).toBe(10);
@@ -298,7 +299,7 @@ describe('the table of members', () => {
     expect(Math.max(...counts.values())).toBeLessThan(2_300);
   });
 
-  test('the expired are forgotten when a round begins', () => {
+  test('removes expired records at the start of a round', () => {
     const table = tableOf(5);
     table.replace(table.get('m2')!, memberOf('m2', 'dead'));
     expect([table.size, table.present]).toEqual([5, 4]);
@@ -308,7 +309,7 @@ describe('the table of members', () => {
     expect(new Set(table.choose(9, anyone)).size).toBe(4);
   });
 
-  test('nobody to probe is no endless search', () => {
+  test('returns undefined when there is no member to probe', () => {
     expect(tableOf(0).nextToProbe(anyone, nobody)).toBeUndefined();
     expect(tableOf(5).nextToProbe(nobody, nobody)).toBeUndefined();
   });
@@ -328,7 +329,7 @@ describe('the handoff queue', () => {
     return { clock, handled, dropped, queue };
   };
 
-  test('handles urgent messages first, each kind in order, and none inside the caller', () => {
+  test('handles messages asynchronously, urgent ones first and each priority in order', () => {
     const { clock, handled, queue } = setUp(10);
     queue.push('r1', 'a', 'rest');
     queue.push('u1', 'a', 'urgent');
@@ -339,21 +340,21 @@ describe('the handoff queue', () => {
     expect(handled).toEqual(['u1', 'u2', 'r1', 'r2']);
   });
 
-  test('urgent messages without end do not stop the others', () => {
+  test('does not let urgent messages starve the others', () => {
     const { clock, handled, queue } = setUp(1_024);
     for (let i = 0; i < 1_024; i++) queue.push('alive', `sender ${i % 8}`, 'urgent');
-    queue.push('news', 'other', 'rest');
+    queue.push('update', 'other', 'rest');
     clock.advanceSync(0);
     expect(handled.length).toBe(1_025);
-    expect(handled.indexOf('news')).toBeLessThan(256);
+    expect(handled.indexOf('update')).toBeLessThan(256);
   });
 
-  test.each(['urgent', 'rest'] as const)('one that floods (%s) crowds out itself, not the others', (priority) => {
+  test.each(['urgent', 'rest'] as const)('drops only the messages of a flooding sender (%s)', (priority) => {
     const { clock, handled, dropped, queue } = setUp(100);
     for (let i = 0; i < 1_000; i++) queue.push('noise', 'flooder', priority);
-    queue.push('news', 'other', priority);
+    queue.push('update', 'other', priority);
     clock.advanceSync(1);
-    expect(handled).toContain('news');
+    expect(handled).toContain('update');
     expect(handled.length).toBe(51);
     expect(new Set(dropped)).toEqual(new Set(['flooder']));
     for (let i = 0; i < 10; i++) queue.push('more', 'flooder', priority);
@@ -369,11 +370,11 @@ describe('versions', () => {
     delegate: { min: 2, max: 5, current },
   });
 
-  test('fit when everyone present understands what each record speaks', () => {
+  test("are compatible if all present members support each record's current version", () => {
     expect(versionProblem([spoken('a', 4)], [record(spoken('b', 5))])).toBeNull();
   });
 
-  test('the dead do not narrow the range but are held to it', () => {
+  test('of dead members are checked but do not narrow the supported range', () => {
     const narrow = { ...memberOf('b', 'dead'), delegate: { min: 4, max: 4, current: 4 } };
     expect(versionProblem([spoken('a', 5)], [record(narrow)])).toBeNull();
     expect(versionProblem([spoken('a', 5)], [record(spoken('old', 9, 'left'))])).toContain("Node 'old' delegate");
@@ -390,7 +391,7 @@ describe('addresses', () => {
     expect(addressTextOf(Buffer.from(hex, 'hex'))).toBe(text);
   });
 
-  test('IPv4 in IPv6 is shown as IPv4', () => {
+  test('an IPv4-mapped address is formatted as IPv4', () => {
     expect(addressTextOf(Buffer.from('00000000000000000000ffff0a4d0001', 'hex'))).toBe('10.77.0.1');
   });
 
@@ -402,11 +403,11 @@ describe('addresses', () => {
     ['[::1]:80', { name: '', host: '::1', port: 80 }],
     ['[::1]', { name: '', host: '::1', port: 7946 }],
     ['n1/10.0.0.1:80', { name: 'n1', host: '10.0.0.1', port: 80 }],
-  ])('join %s', (text, expected) => {
+  ])('parses the join address %s', (text, expected) => {
     expect(parseJoinAddress(text, 7946)).toEqual(expected);
   });
 
-  test.each(['', ':80', 'a:0', 'a:99999', '[::1', 'a b:x'])('join %j is refused', (text) => {
+  test.each(['', ':80', 'a:0', 'a:99999', '[::1', 'a b:x'])('rejects the join address %j', (text) => {
     expect(() => parseJoinAddress(text, 7946)).toThrow('cannot join');
   });
 });

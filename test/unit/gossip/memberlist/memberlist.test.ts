@@ -1,4 +1,4 @@
-// Whole members on the simulated network: what one sees when another comes, goes, dies, lies or cannot be reached.
+// Tests complete memberlist nodes on the simulated network: joins, leaves, failures, false messages and partitions.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -17,7 +17,7 @@ import { Pool, type PoolMember, port, stateOf } from './support.ts';
 const seed = 7;
 const key = (byte: number): Uint8Array => new Uint8Array(16).fill(byte);
 
-/** Sends raw bytes to a member from an address of its own. */
+/** Returns a function that sends raw packets to a member from a separate address. */
 async function intruder(pool: Pool, address = '10.9.9.9'): Promise<(to: PoolMember, packet: Uint8Array) => void> {
   const socket = await pool.network.host(address).datagrams.bind({ address, port }, () => {});
   return (to, packet) => socket.send(packet, { address: to.address, port });
@@ -39,7 +39,7 @@ function aliveOf(
   });
 }
 
-test('who is alone sets no timer, and has company at the usual pace', async () => {
+test('a single member sets no timers and starts them when a peer joins', async () => {
   const pool = new Pool(seed);
   const [a, b] = [await pool.add('a'), await pool.add('b')];
   await pool.clock.advance(60_000);
@@ -47,7 +47,7 @@ test('who is alone sets no timer, and has company at the usual pace', async () =
   await pool.join(b, a);
   await pool.clock.advance(2_000);
   expect(pool.agrees()).toBe(true);
-  // Probing has begun on both sides: the death of one is noticed, and once it is forgotten the other rests again.
+  // Probing has started, so the failure is detected. After the dead member is removed, the timers stop again.
   b.host.stall();
   await pool.clock.advance(15_000);
   expect(stateOf(a, 'b')).toBe('dead');
@@ -58,7 +58,7 @@ test('who is alone sets no timer, and has company at the usual pace', async () =
 });
 
 describe('joining', () => {
-  test('shows both sides everyone, and gossip tells the rest', async () => {
+  test('exchanges both member lists, and gossip informs the other members', async () => {
     const pool = new Pool(seed);
     const [a, b, c] = [await pool.add('a'), await pool.add('b'), await pool.add('c')];
     expect(await pool.join(b, a)).toEqual({ joined: 1, errors: [] });
@@ -69,7 +69,7 @@ describe('joining', () => {
     expect(c.memberlist.numRecords).toBe(3);
   });
 
-  test('takes names when it can resolve them and counts every address that answers', async () => {
+  test('resolves host names and counts every address that responds', async () => {
     const pool = new Pool(seed);
     const [a, b] = [await pool.add('a'), await pool.add('b')];
     const c = await pool.add('c', { resolve: async (host) => (host === 'pool.test' ? [a.address, b.address] : []) });
@@ -84,7 +84,7 @@ describe('joining', () => {
     expect((await pool.settle(a.memberlist.join(['a.test']))).errors[0]).toContain('only IP addresses');
   });
 
-  test('says which address failed and why', async () => {
+  test('reports the failed address and the cause', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
     const { joined, errors } = await pool.settle(a.memberlist.join(['10.0.0.1:9']));
@@ -92,7 +92,7 @@ describe('joining', () => {
     expect(errors).toEqual(['Failed to join 10.0.0.1: dial tcp 10.0.0.1:9: connect: connection refused']);
   });
 
-  test('a refused merge leaves the joiner unaware and the others without it', async () => {
+  test('does not add the node if the merge is rejected, and only a local rejection is reported', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a', { delegate: { notifyMerge: () => 'wrong datacenter' } });
     const b = await pool.add('b');
@@ -104,7 +104,7 @@ describe('joining', () => {
     expect(c.memberlist.numRecords).toBe(1);
   });
 
-  test('versions that somebody cannot speak refuse the merge, whatever the state of the record', async () => {
+  test('fails if the protocol versions are incompatible', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a', { delegateVersions: { min: 2, max: 5, current: 4 } });
     const b = await pool.add('b', { delegateVersions: { min: 5, max: 5, current: 5 } });
@@ -114,7 +114,7 @@ describe('joining', () => {
     expect(b.memberlist.numRecords).toBe(1);
   });
 
-  test('a member is told to ignore an alive message', async () => {
+  test('ignores an alive message that the delegate rejects', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a', { delegate: { notifyAlive: ({ name }) => (name === 'b' ? 'not today' : null) } });
     const b = await pool.add('b');
@@ -124,7 +124,7 @@ describe('joining', () => {
     expect(a.log.join('\n')).toContain('not today');
   });
 
-  test('members outside the allowed networks are not taken', async () => {
+  test('ignores members outside the allowed networks', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a', { allowedNetworks: ['10.0.0.0/24'] });
     const send = await intruder(pool);
@@ -139,21 +139,21 @@ describe('joining', () => {
 });
 
 describe('leaving', () => {
-  test('is seen as left by all, and the leaver still answers', async () => {
+  test('marks the member as left everywhere while it keeps responding', async () => {
     const pool = new Pool(seed);
     const [a, b, c] = (await pool.grow(3)) as [PoolMember, PoolMember, PoolMember];
     await pool.settle(c.memberlist.leave(5_000));
     await pool.clock.advance(1_000);
     expect([stateOf(a, 'm2'), stateOf(b, 'm2'), stateOf(c, 'm2')]).toEqual(['left', 'left', 'left']);
     expect(a.events.at(-1)).toBe('left m2');
-    // Nobody can talk it back into the pool.
+    // An alive message cannot bring it back into the pool.
     const send = await intruder(pool);
     send(c, aliveOf('m2', 99, { Addr: Uint8Array.of(10, 0, 0, 3) }));
     await pool.clock.advance(1_000);
     expect(stateOf(c, 'm2')).toBe('left');
   });
 
-  test('alone does not wait, and cut off gives up at its timeout', async () => {
+  test('returns immediately without peers and times out when they are unreachable', async () => {
     const alone = new Pool(seed);
     await (await alone.add('a')).memberlist.leave(5_000);
     const pool = new Pool(seed);
@@ -164,7 +164,7 @@ describe('leaving', () => {
     );
   });
 
-  test('a name that left may come back at once from another address', async () => {
+  test('frees the name for immediate use from another address', async () => {
     const pool = new Pool(seed);
     const [a, , c] = (await pool.grow(3)) as [PoolMember, PoolMember, PoolMember];
     await pool.settle(c.memberlist.leave(5_000));
@@ -177,7 +177,7 @@ describe('leaving', () => {
     expect(a.events.slice(-2)).toEqual(['left m2', 'join m2']);
   });
 
-  test('shutdown ends what waits and leaves no timer behind', async () => {
+  test('shutdown ends pending operations and cancels all timers', async () => {
     const pool = new Pool(seed);
     const [a, b] = (await pool.grow(2)) as [PoolMember, PoolMember];
     a.meta = Uint8Array.of(1);
@@ -192,20 +192,20 @@ describe('leaving', () => {
   });
 });
 
-describe('failing', () => {
-  test('is found within the formula and told to the layer above', async () => {
+describe('failure detection', () => {
+  test('detects a crash within the suspicion timeout and notifies the delegate', async () => {
     const pool = new Pool(seed);
     const [a, b, c] = (await pool.grow(3)) as [PoolMember, PoolMember, PoolMember];
     c.host.crash();
     const startMs = pool.clock.monotonicMs();
     await pool.clock.advanceUntil(() => stateOf(a, 'm2') === 'dead' && stateOf(b, 'm2') === 'dead', 60_000);
-    // Suspicion 4 s after a probe of 1 s that comes within a round of 2 s.
+    // The suspicion lasts 4 s and follows a 1 s probe, which starts within a 2 s round.
     expect(pool.clock.monotonicMs() - startMs).toBeGreaterThanOrEqual(4_000);
     expect(pool.clock.monotonicMs() - startMs).toBeLessThanOrEqual(4_000 + 4_000);
     expect(a.events.at(-1)).toBe('dead m2');
   });
 
-  test('a dead member is forgotten after a while, and its name is free', async () => {
+  test('eventually removes a dead member and frees its name', async () => {
     const pool = new Pool(seed);
     const [a, , c] = (await pool.grow(3)) as [PoolMember, PoolMember, PoolMember];
     c.host.crash();
@@ -217,7 +217,7 @@ describe('failing', () => {
     expect(stateOf(a, 'm2')).toBe('alive');
   });
 
-  test('one that restarts is alive again, refuting its past', async () => {
+  test('lets a restarted member refute its death', async () => {
     const pool = new Pool(seed);
     const [a, , c] = (await pool.grow(3)) as [PoolMember, PoolMember, PoolMember];
     c.host.crash();
@@ -229,7 +229,7 @@ describe('failing', () => {
     expect(a.events.slice(-2)).toEqual(['dead m2', 'join m2']);
   });
 
-  test('its name may not be taken from another address before the reclaim time', async () => {
+  test("protects a dead member's name from other addresses until the reclaim time", async () => {
     const pool = new Pool(seed, { profile: { deadNodeReclaimMs: 10_000 } });
     const [a, , c] = (await pool.grow(3)) as [PoolMember, PoolMember, PoolMember];
     c.host.crash();
@@ -244,7 +244,7 @@ describe('failing', () => {
     expect(a.memberlist.member('m2')).toMatchObject({ state: 'alive', address: thief.address });
   });
 
-  test('a link that fails alone harms nobody: others ask', async () => {
+  test('tolerates a single failed link through indirect probes', async () => {
     const pool = new Pool(seed);
     const [a, b] = (await pool.grow(4)) as [PoolMember, PoolMember];
     pool.network.block(a.address, b.address);
@@ -254,7 +254,7 @@ describe('failing', () => {
     expect(a.log.join('\n')).not.toContain('suspecting');
   });
 
-  test('packets that are lost both ways are made up for by a stream', async () => {
+  test('falls back to TCP pings when all UDP packets are lost', async () => {
     const pool = new Pool(seed);
     const [a, b] = (await pool.grow(2)) as [PoolMember, PoolMember];
     const dead = { ...pool.network.conditions, loss: 1 };
@@ -265,11 +265,11 @@ describe('failing', () => {
     expect(a.log.join('\n')).toContain('packets got no answer');
   });
 
-  test('a suspicion of a later incarnation is another one, not a confirmation', async () => {
+  test('treats a suspect message with a later incarnation as a new suspicion', async () => {
     const pool = new Pool(seed);
     const members = await pool.grow(6);
     const [a, b] = members as [PoolMember, PoolMember];
-    // Nothing but what is sent here reaches the two.
+    // Isolate `a`, so that it receives only the messages sent below.
     for (const { address } of members.slice(1)) pool.network.block(address, a.address);
     const send = await intruder(pool);
     const accuse = (From: string, Incarnation: number): void =>
@@ -277,7 +277,7 @@ describe('failing', () => {
     accuse('m2', 1);
     await pool.clock.advance(3_500);
     expect(stateOf(a, b.name)).toBe('suspect');
-    // As confirmations these would end a suspicion of four seconds and more.
+    // If these counted as confirmations, the suspicion would expire at its 4 s minimum.
     accuse('m3', 2);
     accuse('m4', 2);
     await pool.clock.advance(1_000);
@@ -287,7 +287,7 @@ describe('failing', () => {
     expect(stateOf(a, b.name)).toBe('dead');
   });
 
-  test('a member that stalls suspects nobody when it wakes', async () => {
+  test('declares no member dead after a local stall', async () => {
     const pool = new Pool(seed);
     const members = await pool.grow(5);
     const slow = members[2]!;
@@ -300,14 +300,14 @@ describe('failing', () => {
   });
 });
 
-describe('statements about us', () => {
+describe('messages about the local node', () => {
   test.each([
     [
       'suspect',
       (name: string) => encodeMessage(messageType.suspect, suspect, { Node: name, Incarnation: 50, From: 'x' }),
     ],
     ['dead', (name: string) => encodeMessage(messageType.dead, dead, { Node: name, Incarnation: 50, From: 'x' })],
-  ])('%s are refuted with a higher incarnation', async (_, accuse) => {
+  ])('of type %s are refuted with a higher incarnation', async (_, accuse) => {
     const pool = new Pool(seed);
     const [a, b] = (await pool.grow(2)) as [PoolMember, PoolMember];
     const send = await intruder(pool);
@@ -317,7 +317,7 @@ describe('statements about us', () => {
     expect(b.memberlist.member('m0')).toMatchObject({ state: 'alive', incarnation: 51 });
   });
 
-  test('are answered to the accuser itself, also when outdated, but not without end', async () => {
+  test('get a rate-limited direct refutation, even when they are outdated', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
     const told: number[] = [];
@@ -335,7 +335,7 @@ describe('statements about us', () => {
     );
     const send = (packet: Uint8Array): void => socket.send(packet, { address: a.address, port });
     let incarnation = 1;
-    /** The accuser answers no pings, so it says itself that it lives; then until nothing is gossiped any more. */
+    /** Announces the accuser as alive, because it does not respond to pings, and waits for gossip to settle. */
     const introduce = async (): Promise<void> => {
       send(aliveOf('x', incarnation++, { Addr: Uint8Array.of(10, 9, 9, 9) }));
       await pool.clock.advance(2_500);
@@ -343,7 +343,7 @@ describe('statements about us', () => {
     await introduce();
     const accusation = (From: string): Uint8Array =>
       encodeMessage(messageType.suspect, suspect, { Node: 'a', Incarnation: 1, From });
-    /** What the accuser hears within a moment. */
+    /** Sends the packets and returns the incarnations that the accuser receives within 5 ms. */
     const heard = async (packets: readonly Uint8Array[]): Promise<readonly number[]> => {
       told.length = 0;
       for (const packet of packets) send(packet);
@@ -359,7 +359,7 @@ describe('statements about us', () => {
     expect(a.memberlist.localMember.incarnation).toBe(2);
   });
 
-  test('alive with foreign meta is refuted, an echo is not', async () => {
+  test('of type alive are refuted if their metadata differs, but not if they are echoes', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
     const send = await intruder(pool);
@@ -373,7 +373,7 @@ describe('statements about us', () => {
     expect(a.memberlist.healthScore).toBe(1);
   });
 
-  test('the last incarnation cannot be claimed of us', async () => {
+  test('are ignored if they use the maximum incarnation', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
     const send = await intruder(pool);
@@ -384,7 +384,7 @@ describe('statements about us', () => {
 });
 
 describe('messages', () => {
-  test('meta travels and changes', async () => {
+  test('metadata updates reach other members', async () => {
     const pool = new Pool(seed);
     const [a, b] = (await pool.grow(2)) as [PoolMember, PoolMember];
     a.meta = Buffer.from('new');
@@ -396,7 +396,7 @@ describe('messages', () => {
     await expect(a.memberlist.updateNode(5_000)).rejects.toThrow('has 513 bytes, the limit is 512');
   });
 
-  test('user messages go by packet, by stream, and with gossip', async () => {
+  test('user messages are delivered over UDP, over TCP and by gossip', async () => {
     const pool = new Pool(seed);
     const pending = [Buffer.from('gossiped')];
     const [, b] = (await pool.grow(2, {})) as [PoolMember, PoolMember];
@@ -414,7 +414,7 @@ describe('messages', () => {
     expect(texts.toSorted()).toEqual(['gossiped', 'packet', 'stream']);
   });
 
-  test('user state is exchanged when joining, both ways', async () => {
+  test('user state is exchanged in both directions on join', async () => {
     const pool = new Pool(seed);
     const seen: string[] = [];
     const withState = (name: string) => ({
@@ -448,7 +448,7 @@ describe('messages', () => {
     expect([...new Set(pongs)].toSorted()).toEqual(['m0 here I am', 'm1 here I am']);
   });
 
-  test('packets stay within their size in a large burst', async () => {
+  test('packets stay within the size limit during a large burst', async () => {
     const pool = new Pool(seed, { profile: { packetBytesMax: 1_400 } });
     const a = await pool.add('a');
     const sizes: number[] = [];
@@ -464,7 +464,7 @@ describe('messages', () => {
 });
 
 describe('encryption', () => {
-  test('members with the key agree, one without it is kept out and learns why', async () => {
+  test('members with the key converge, and others are rejected with an explanation', async () => {
     const pool = new Pool(seed, { profile: { compress: true } });
     const [a, b] = [
       await pool.add('a', { keyring: new Keyring([key(1)]) }),
@@ -482,7 +482,7 @@ describe('encryption', () => {
     expect(a.memberlist.numRecords).toBe(2);
   });
 
-  test('keys rotate under way without a suspicion', async () => {
+  test('keys rotate in a running pool without suspicions', async () => {
     const pool = new Pool(seed);
     const members = [];
     for (const name of ['a', 'b', 'c']) members.push(await pool.add(name, { keyring: new Keyring([key(1)]) }));
@@ -498,7 +498,7 @@ describe('encryption', () => {
     for (const { log } of members) expect(log.join('\n')).not.toMatch(/suspect/);
   });
 
-  test('with both checks off a pool moves from plain to encrypted', async () => {
+  test('a member with verification disabled can join a plaintext pool', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
     const b = await pool.add('b', { keyring: new Keyring([key(1)]), verifyIncoming: false, verifyOutgoing: false });
@@ -522,7 +522,7 @@ test('a label keeps pools apart', async () => {
   expect(a.memberlist.numRecords).toBe(2);
 });
 
-describe('odd encodings, as a peer takes them', () => {
+describe('unusual encodings are handled as in memberlist', () => {
   interface Vector {
     readonly name: string;
     readonly hex: string;
@@ -532,7 +532,7 @@ describe('odd encodings, as a peer takes them', () => {
     readFileSync(join(import.meta.dirname, '../../../fixtures/gossip/msgpack-tolerance.json'), 'utf8'),
   ) as readonly Partial<Vector>[];
   const recorded = vectors.filter((vector): vector is Vector => vector.hex !== undefined);
-  /** Where we are stricter than the peer was: version bytes that crash others are repeated to nobody. */
+  /** Portolan is stricter here: it does not forward version bytes that would crash other members. */
   const refusedHere = new Set(['vsn-nil']);
 
   test.each(recorded.map((vector) => [vector.name, vector] as const))('%s', async (name, vector) => {
@@ -547,7 +547,7 @@ describe('odd encodings, as a peer takes them', () => {
 });
 
 describe('starting', () => {
-  test('with known members announces nothing of them, and probes them', async () => {
+  test('with known members probes them without broadcasting them', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
     const b = await pool.add('b', { knownMembers: [a.memberlist.localMember] });
@@ -563,7 +563,7 @@ describe('starting', () => {
     );
   });
 
-  test('port 0 gives packets and streams the same port', async () => {
+  test('with advertise port 0 advertises the bound port', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a', { advertise: { address: '192.0.2.7', port: 0 } });
     expect(a.memberlist.localMember).toMatchObject({ address: '192.0.2.7', port: a.memberlist.local.port });

@@ -16,7 +16,7 @@ import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 export const noMetrics: Metrics = { count() {}, gauge() {}, sample() {} };
 export const port = 7946;
 
-/** A counter for each metric, by its last part. */
+/** Counts each metric under its dot-separated name. */
 export function countingMetrics(): { readonly metrics: Metrics; readonly counts: Map<string, number> } {
   const counts = new Map<string, number>();
   return {
@@ -122,18 +122,18 @@ export class Pool {
     return added;
   }
 
-  /** Lets one member join through another. */
+  /** Joins one member through another. */
   async join(member: PoolMember, through: PoolMember): Promise<{ joined: number; errors: readonly string[] }> {
     return this.settle(member.memberlist.join([through.address]));
   }
 
-  /** A pool of members `m0`, `m1`, …, joined and agreed. */
+  /** Adds members `m0`, `m1`, … and waits until the pool has converged. */
   async grow(count: number, options: MemberOptions = {}): Promise<readonly PoolMember[]> {
     for (let i = 0; i < count; i++) {
       const member = await this.add(`m${this.members.length}`, options);
       if (this.members.length > 1) await this.join(member, this.members[0]!);
     }
-    // Not after every timer: asking is the square of the pool.
+    // The check is quadratic in the pool size, so it runs every 100 ms rather than after every timer.
     while (!this.agrees()) await this.clock.advance(100);
     return this.members;
   }

@@ -1,4 +1,4 @@
-// Every recorded packet and stream is taken apart layer by layer, put together again, and compared byte for byte.
+// Decodes and re-encodes every recorded packet and stream, layer by layer, and compares the bytes.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -74,14 +74,14 @@ const shapesOf: Readonly<Record<number, Shape<unknown, never>>> = {
   [messageType.error]: errorReply,
 };
 
-/** Takes a message apart and encodes it again, down to the innermost field. */
+/** Decodes and re-encodes a message, down to the innermost field. */
 function again(message: Uint8Array): Uint8Array {
   const type = message[0]!;
   const body = message.subarray(1);
   if (type === messageType.compound) return makeCompound(splitCompound(body).parts.map(again));
   if (type === messageType.compress) {
     const inner = again(expandMessage(body, limit));
-    // Both flavours occur; which one does not change what is inside.
+    // The recordings contain LZW data both with and without a leading clear code. The content is the same.
     const compressed = compressMessage(inner);
     return hexOf(compressed) === hexOf(message) ? compressed : compressMessage(inner, { leadingClear: true });
   }
@@ -130,7 +130,7 @@ describe('packets', () => {
       message = plain;
     }
     const checked = message[0] === messageType.crc ? checkCrc(message) : message;
-    // A user message in a packet has no form of its own: its bytes are serf's.
+    // A user message in a packet has no memberlist encoding. Its bytes belong to Serf.
     const built = checked[0] === messageType.user ? checked : againPacket(checked);
     const framed = message[0] === messageType.crc ? addCrc(built) : built;
     expect(hexOf(framed)).toBe(hexOf(message));
@@ -139,7 +139,7 @@ describe('packets', () => {
     }
   });
 
-  test.each(of('udp'))('%s opens as a whole', (_, vector) => {
+  test.each(of('udp'))('%s is decoded without problems', (_, vector) => {
     const problems: string[] = [];
     let count = 0;
     openPacket(
@@ -153,7 +153,7 @@ describe('packets', () => {
   });
 });
 
-/** As `again`, but a user message in a packet is left as it is. */
+/** Like `reencode`, but leaves a user message in a packet unchanged. */
 function againPacket(message: Uint8Array): Uint8Array {
   const body = message.subarray(1);
   if (message[0] === messageType.user) return message;
@@ -167,7 +167,7 @@ function againPacket(message: Uint8Array): Uint8Array {
 }
 
 describe('streams', () => {
-  /** The label belongs to the pool, also where the stream does not show it. */
+  /** Returns the pool's label, which applies even if the stream has no label header. */
   const labelOfPool = (vector: Vector): string | undefined =>
     vector.label ?? (vector.name.includes('label') ? 'blue' : undefined);
 
@@ -192,13 +192,13 @@ describe('streams', () => {
       expect(hexOf(sealed)).toBe(hexOf(message.subarray(5)));
       message = plain;
     }
-    // Newer peers sign what we do not; the meaning stays.
+    // Newer memberlist versions encode some integers as signed, so only the decoded values are compared.
     const meaning = (bytes: Uint8Array): unknown => new StreamMessageReader(plain, { accepted: false }).push(bytes);
     if (vector.name.includes('signed-integers')) expect(meaning(again(message))).toEqual(meaning(message));
     else expect(hexOf(again(message))).toBe(hexOf(message));
   });
 
-  test.each(of('tcp'))('%s reads the same in any pieces', (_, vector) => {
+  test.each(of('tcp'))('%s is parsed identically for any chunk size', (_, vector) => {
     const label = labelOfPool(vector);
     const security = securityOf(label === undefined ? vector : { ...vector, label });
     const stream = bytesOf(vector.hex);
@@ -216,7 +216,7 @@ describe('streams', () => {
     expect(read(7)).toEqual(whole);
   });
 
-  test('signed integers of newer peers are read', () => {
+  test('signed integers from newer memberlist versions are accepted', () => {
     const vector = vectors.find(({ name }) => name === 'tcp-pushpull-reply-signed-integers')!;
     const reader = new StreamMessageReader(securityOf({ ...vector, label: 'blue' }), { accepted: false });
     const message = reader.push(bytesOf(vector.hex));

@@ -17,8 +17,8 @@ function setUp() {
   return { clock, delivered, member, user };
 }
 
-describe('gathered events', () => {
-  test('go out when it is quiet, by kind', () => {
+describe('the event coalescer', () => {
+  test('delivers events grouped by type after a quiet period', () => {
     const { clock, delivered, member } = setUp();
     member('member-join', 'a');
     member('member-failed', 'c');
@@ -31,7 +31,7 @@ describe('gathered events', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('go out after three seconds of noise', () => {
+  test('delivers a batch after three seconds of continuous events', () => {
     const { clock, delivered, member } = setUp();
     for (let i = 0; i < 7; i++) {
       member('member-join', `n${i}`);
@@ -40,7 +40,7 @@ describe('gathered events', () => {
     expect(delivered).toEqual(['member-join n0,n1,n2,n3,n4,n5']);
   });
 
-  test('tell only the last that happened to a member, and nothing when that is what was told', () => {
+  test("delivers only a member's last event and suppresses repeats", () => {
     const { clock, delivered, member } = setUp();
     member('member-join', 'a');
     clock.advanceSync(1000);
@@ -55,7 +55,7 @@ describe('gathered events', () => {
     expect(delivered.slice(1)).toEqual(['member-update a', 'member-update a']);
   });
 
-  test('of a user keep the newest of a name, all of one time', () => {
+  test('keeps the newest user events of each name', () => {
     const { clock, delivered, user } = setUp();
     user('deploy', 3);
     user('deploy', 5);
@@ -66,7 +66,7 @@ describe('gathered events', () => {
     expect(delivered).toEqual(['user deploy@5', 'user deploy@5', 'user other@1']);
   });
 
-  test('do not hold back those that must not wait', () => {
+  test('delivers non-coalescable events immediately', () => {
     const { delivered, user } = setUp();
     user('now', 1, false);
     expect(delivered).toEqual(['user now@1']);

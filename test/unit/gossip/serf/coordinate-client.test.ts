@@ -24,11 +24,11 @@ const [printed, sequence] = JSON.parse(readFileSync(path, 'utf8')) as [
 ];
 
 describe('a coordinate', () => {
-  test('is as far from another as the product printed', () => {
+  test('has the distance that the recorded agent printed', () => {
     expect(coordinateDistance(printed.a, printed.b)).toBeCloseTo(printed.computedSeconds, 15);
   });
 
-  test('follows the reference algorithm step by step', () => {
+  test('matches the recorded updates step by step', () => {
     const client = new CoordinateClient(new SeededRandom(1));
     for (const { after, peer, rttNs, distanceBeforeNs } of sequence.steps) {
       const other = sequence.peers[peer]!;
@@ -45,11 +45,11 @@ describe('a coordinate', () => {
   test.each<[string, Partial<Coordinate>, number]>([
     ['a negative round trip time', {}, -1e-9],
     ['a round trip time above ten seconds', {}, 11],
-    ['a round trip time that is no number', {}, Number.NaN],
+    ['a round trip time of NaN', {}, Number.NaN],
     ['a wrong number of dimensions', { Vec: [1, 2, 3] }, 0.01],
     ['an infinite height', { Height: Infinity }, 0.01],
     ['a vector with NaN', { Vec: [Number.NaN, 0, 0, 0, 0, 0, 0, 0] }, 0.01],
-  ])('does not move by %s', (_, wrong, seconds) => {
+  ])('is not changed by %s', (_, wrong, seconds) => {
     const client = new CoordinateClient(new SeededRandom(1));
     expect(client.update('n', { ...unmeasuredCoordinate, ...wrong }, seconds)).not.toBeNull();
     expect(client.coordinate).toBe(unmeasuredCoordinate);
@@ -70,14 +70,14 @@ describe('a coordinate', () => {
     expect(stray.coordinate).toEqual(calm.coordinate);
   });
 
-  test('begins anew when numbers run away', () => {
+  test('is reset on numeric overflow', () => {
     const client = new CoordinateClient(new SeededRandom(1));
     client.update('n', { ...unmeasuredCoordinate, Vec: [1e200, 0, 0, 0, 0, 0, 0, 0] }, 0.01);
     expect(client.coordinate).toBe(unmeasuredCoordinate);
     expect(client.resets).toBe(1);
   });
 
-  test('stays a point whatever it is told', () => {
+  test('stays valid for arbitrary updates', () => {
     const double = fc.double({ min: -1e6, max: 1e6, noNaN: true });
     const coordinate = fc.record({
       Vec: fc.array(double, { minLength: 8, maxLength: 8 }),
@@ -97,7 +97,7 @@ describe('a coordinate', () => {
     );
   });
 
-  test('learns the round trip times of a line of nodes', () => {
+  test('converges to the round trip times of nodes on a line', () => {
     const random = new SeededRandom(3);
     const clients = Array.from({ length: 6 }, (_, i) => new CoordinateClient(new SeededRandom(i + 1)));
     const seconds = (a: number, b: number): number => Math.abs(a - b) * 0.01 + 0.001;
@@ -114,7 +114,7 @@ describe('a coordinate', () => {
     }
   });
 
-  test('travels as doubles, whole numbers too', () => {
+  test('is encoded as doubles, even for integer values', () => {
     const payload = encodePing(unmeasuredCoordinate);
     expect(payload[0]).toBe(1);
     expect(Buffer.from(payload).toString('hex')).toContain('cb0000000000000000'.repeat(8));

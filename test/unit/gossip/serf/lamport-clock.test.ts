@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { LamportClock } from '../../../../src/gossip/serf/lamport-clock.ts';
 
-test('a clock counts on from what it took, and from what it heard', () => {
+test('a clock advances when it is incremented or witnesses a later time', () => {
   const clock = new LamportClock();
   expect(clock.time).toBe(1);
   expect(clock.take()).toBe(1);
@@ -14,7 +14,7 @@ test('a clock counts on from what it took, and from what it heard', () => {
   expect(clock.time).toBe(3);
 });
 
-test('a clock stays exact at the end of its range', () => {
+test('a clock saturates at the largest safe integer', () => {
   const clock = new LamportClock();
   clock.witness(Number.MAX_SAFE_INTEGER);
   expect(clock.take()).toBe(Number.MAX_SAFE_INTEGER);

@@ -48,7 +48,7 @@ const join = (lTime: number, of = 'a'): Intent => ({ type: 'join', node: of, lTi
 const leave = (lTime: number, of = 'a', prune = false): Intent => ({ type: 'leave', node: of, lTime, prune });
 
 describe('a member', () => {
-  test('that stops answering has failed', () => {
+  test('that becomes unreachable is failed', () => {
     const { events, table, status } = setUp();
     table.gone(node('a'));
     expect(status()).toBe(memberStatus.failed);
@@ -56,7 +56,7 @@ describe('a member', () => {
     expect(events).toEqual(['member-failed a']);
   });
 
-  test('that stops answering after it said so has left', () => {
+  test('that becomes unreachable after a leave intent is left', () => {
     const { events, table, status } = setUp();
     expect(table.intent(leave(3))).toBe('spread');
     expect(status()).toBe(memberStatus.leaving);
@@ -65,7 +65,7 @@ describe('a member', () => {
     expect(events).toEqual(['member-leave a']);
   });
 
-  test('that failed and answers again is alive', () => {
+  test('that failed is alive again when it rejoins', () => {
     const { events, table, status } = setUp();
     table.gone(node('a'));
     table.joined(node('a', { role: 'db' }));
@@ -74,7 +74,7 @@ describe('a member', () => {
     expect(events).toEqual(['member-failed a', 'member-join a']);
   });
 
-  test('that failed is declared gone by a leave intent', () => {
+  test('that failed becomes left on a leave intent', () => {
     const { events, table, status } = setUp();
     table.gone(node('a'));
     table.intent(leave(1));
@@ -82,7 +82,7 @@ describe('a member', () => {
     expect(events).toEqual(['member-failed a', 'member-leave a']);
   });
 
-  test('that is leaving stays when it says so later', () => {
+  test('that is leaving becomes alive on a later join intent', () => {
     const { table, status } = setUp();
     table.intent(leave(3));
     expect(table.intent(join(3))).toBe('none');
@@ -91,7 +91,7 @@ describe('a member', () => {
     expect(status()).toBe(memberStatus.alive);
   });
 
-  test('that is said to leave and still answers a minute later has not meant it', () => {
+  test('that is still reachable a minute after a leave intent is alive again', () => {
     const { clock, events, table, status } = setUp();
     table.intent(leave(3));
     clock.advanceSync(60_000);
@@ -103,7 +103,7 @@ describe('a member', () => {
     expect(events).toEqual([]);
   });
 
-  test('is not moved by intents of old', () => {
+  test('ignores outdated intents', () => {
     const { table, status } = setUp();
     table.intent(join(5));
     expect(table.intent(leave(5))).toBe('none');
@@ -120,7 +120,7 @@ describe('a member', () => {
   });
 });
 
-describe('intents about nodes that are not known yet', () => {
+describe('intents for unknown nodes', () => {
   test('are applied when the node appears', () => {
     const { table, status } = setUp();
     expect(table.intent(join(7, 'b'))).toBe('spread');
@@ -132,7 +132,7 @@ describe('intents about nodes that are not known yet', () => {
     expect(table.statusTimes().get('b')).toBe(8);
   });
 
-  test('are forgotten after five minutes', () => {
+  test('expire after five minutes', () => {
     const { clock, table, status } = setUp();
     table.intent(leave(8, 'b'));
     clock.advanceSync(5 * 60_000 + 1);
@@ -141,7 +141,7 @@ describe('intents about nodes that are not known yet', () => {
     expect(status('b')).toBe(memberStatus.alive);
   });
 
-  test('are bounded', () => {
+  test('are limited in number', () => {
     const { table } = setUp();
     for (let i = 0; i < 4096; i++) expect(table.intent(join(1, `n${i}`))).toBe('spread');
     expect(table.intent(join(1, 'one-more'))).toBe('none');
@@ -150,21 +150,21 @@ describe('intents about nodes that are not known yet', () => {
 });
 
 describe('this node', () => {
-  test('contradicts whoever says that it leaves', () => {
+  test('refutes a leave intent about itself', () => {
     const { table, status } = setUp();
     expect(table.intent(leave(9, 'self'))).toBe('refute');
     expect(status('self')).toBe(memberStatus.alive);
   });
 
-  test('does not while it really leaves', () => {
+  test('accepts a leave intent while it is leaving', () => {
     const { table, status } = setUp({ leaving: true });
     expect(table.intent(leave(9, 'self'))).toBe('spread');
     expect(status('self')).toBe(memberStatus.leaving);
   });
 });
 
-describe('memory of members', () => {
-  test('of failed ones lasts as long as they are tried', () => {
+describe('reaping', () => {
+  test('removes a failed member after the reconnect timeout', () => {
     const { clock, events, table } = setUp();
     table.gone(node('a'));
     clock.advanceSync(72 * hourMs);
@@ -176,7 +176,7 @@ describe('memory of members', () => {
     expect(events).toEqual(['member-failed a', 'member-reap a']);
   });
 
-  test('of those that left lasts as long as a tombstone', () => {
+  test('removes a member that left after the tombstone timeout', () => {
     const { clock, events, table } = setUp();
     table.intent(leave(1));
     table.gone(node('a'));
@@ -186,14 +186,14 @@ describe('memory of members', () => {
     expect(table.members.map(({ Name }) => Name)).toEqual(['self']);
   });
 
-  test('ends at once when a failed member is pruned', () => {
+  test('removes a pruned failed member immediately', () => {
     const { events, table } = setUp();
     table.gone(node('a'));
     table.intent(leave(1, 'a', true));
     expect(events).toEqual(['member-failed a', 'member-leave a', 'member-reap a']);
   });
 
-  test('ends later when a member is pruned that is still there', () => {
+  test('removes a pruned reachable member after a delay', () => {
     const { clock, events, table } = setUp();
     table.intent(leave(1, 'a', true));
     clock.advanceSync(5_999);
@@ -202,7 +202,7 @@ describe('memory of members', () => {
     expect(events).toEqual(['member-reap a']);
   });
 
-  test('does not end when the pruned member says that it stays', () => {
+  test('keeps a pruned member that refutes the intent', () => {
     const { clock, table, status } = setUp();
     table.intent(leave(1, 'a', true));
     table.intent(join(2));

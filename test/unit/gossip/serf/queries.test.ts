@@ -33,7 +33,7 @@ function node(name: string, last: number): MemberlistMember {
   };
 }
 
-/** A node `self` that knows `others` more; what it sends is kept. */
+/** Creates a node `self` with `others` peers and records the packets that it sends. */
 function setUp(others = 3) {
   const clock = new VirtualClock();
   const sent: { readonly to: Endpoint; readonly message: Uint8Array }[] = [];
@@ -71,7 +71,7 @@ function setUp(others = 3) {
     responseBytesMax: 1024,
     deliver: (received) => delivered.push(received),
   });
-  /** Takes what is to be told to others. */
+  /** Drains the broadcast queue. */
   const spread = (): readonly Uint8Array[] => queries.queue.take(0, 4096);
   return { clock, delivered, lamport: queries.lamport, queries, sent, spread };
 }
@@ -99,8 +99,8 @@ const response = (fields: {
   Payload?: Uint8Array;
 }): Uint8Array => encodeMessage(messageType.queryResponse, queryResponse, fields).subarray(1);
 
-describe('a question of ours', () => {
-  test('is spread, and answered by this node too', async () => {
+describe('a local query', () => {
+  test('is broadcast and also delivered locally', async () => {
     const { clock, delivered, lamport, queries, spread } = setUp();
     const handle = queries.ask('uptime', bytes('q'), { wantsAcks: true });
     expect(lamport.time).toBe(handle.lTime + 1);
@@ -111,7 +111,7 @@ describe('a question of ours', () => {
     expect(handle.responses.map(({ from, payload }) => [from, text(payload)])).toEqual([['self', 'mine']]);
   });
 
-  test('takes one ack and one answer of each member, in its time', async () => {
+  test('accepts one ack and one response per member until its deadline', async () => {
     const { clock, queries } = setUp();
     const seen: string[] = [];
     const handle = queries.ask('uptime', bytes(''), {
@@ -137,7 +137,7 @@ describe('a question of ours', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('has limits', () => {
+  test('is rejected if it exceeds a limit', () => {
     const { queries } = setUp();
     expect(() => queries.ask('q', new Uint8Array(1024))).toThrow('query exceeds limit of 1024 bytes');
     expect(() => queries.ask('q', bytes(''), { relayFactor: 256 })).toThrow('a relay factor is 0 to 255, got 256');
@@ -147,8 +147,8 @@ describe('a question of ours', () => {
   });
 });
 
-describe('a question of another', () => {
-  test('is delivered once and told on once', () => {
+describe('a remote query', () => {
+  test('is delivered once and rebroadcast once', () => {
     const { delivered, lamport, queries, spread } = setUp();
     queries.take(question({}));
     queries.take(question({}));
@@ -158,7 +158,7 @@ describe('a question of another', () => {
     expect(lamport.time).toBe(6);
   });
 
-  test('is answered straight to the asker, once, and not too late', () => {
+  test('gets one direct response before its deadline', () => {
     const { clock, delivered, queries, sent } = setUp();
     queries.take(question({}));
     const [received] = delivered as [ReceivedQuery];
@@ -172,7 +172,7 @@ describe('a question of another', () => {
     expect(() => delivered[1]!.respond(bytes('late'))).toThrow('response is past the deadline');
   });
 
-  test('is acknowledged on request, with copies by way of others', () => {
+  test('is acknowledged on request, directly and through relays', () => {
     const { queries, sent } = setUp();
     queries.take(question({ Flags: 1, RelayFactor: 2 }));
     expect(sent.length).toBe(3);
@@ -210,14 +210,14 @@ describe('a question of another', () => {
     ]);
 
   test.each<[string, Uint8Array[], boolean]>([
-    ['our name', [nodesFilter('self')], true],
+    ['the local name', [nodesFilter('self')], true],
     ['another name', [nodesFilter('n0')], false],
-    ['a tag that matches in its middle', [tagFilter('role', 'eb-[0-9]')], true],
+    ['a tag that matches a substring', [tagFilter('role', 'eb-[0-9]')], true],
     ['a tag that does not match', [tagFilter('role', '^db')], false],
-    ['a tag that we do not have', [tagFilter('dc', '^$')], true],
-    ['our name and a tag that does not match', [nodesFilter('self'), tagFilter('role', 'x')], false],
-    ['a broken expression', [tagFilter('role', '(')], false],
-    ['an unknown kind', [Uint8Array.of(9, 0x90)], false],
+    ['a missing tag', [tagFilter('dc', '^$')], true],
+    ['the local name and a tag that does not match', [nodesFilter('self'), tagFilter('role', 'x')], false],
+    ['an invalid expression', [tagFilter('role', '(')], false],
+    ['an unknown type', [Uint8Array.of(9, 0x90)], false],
   ])('with a filter of %s', (_, Filters, isMeant) => {
     const { delivered, queries, sent, spread } = setUp();
     queries.take(question({ Filters, ...{ Flags: 1 } }));
@@ -226,7 +226,7 @@ describe('a question of another', () => {
     expect(sent.length).toBe(isMeant ? 1 : 0);
   });
 
-  test('that must not spread does not', () => {
+  test('with the noBroadcast flag is not rebroadcast', () => {
     const { delivered, queries, spread } = setUp();
     queries.take(question({ Flags: 2 }));
     expect(spread()).toEqual([]);
@@ -234,7 +234,7 @@ describe('a question of another', () => {
   });
 });
 
-test('an answer of another is passed on as it came', () => {
+test('a relayed response is forwarded unchanged', () => {
   const { queries, sent } = setUp();
   const relay = Buffer.from(
     '82a8446573744164647283a24950a47f000001a4506f7274cd1f0aa45a6f6e65a0a8446573744e616d65a1780512',
@@ -244,11 +244,11 @@ test('an answer of another is passed on as it came', () => {
   expect(sent).toEqual([{ to: { address: '127.0.0.1', port: 7946 }, message: relay.subarray(-2) }]);
 });
 
-describe('a question about keys', () => {
+describe('a key query', () => {
   const keyA = Buffer.alloc(16, 1);
   const keyB = Buffer.alloc(16, 2);
 
-  /** One node asks itself. */
+  /** Sets up a single node that queries itself. */
   function setUpKeys(
     keyring: Keyring | undefined,
     save: (keys: readonly Uint8Array[]) => Promise<void> = async () => {},
@@ -269,7 +269,7 @@ describe('a question about keys', () => {
     };
   }
 
-  test('goes through a whole rotation, which is written down', async () => {
+  test('performs a full rotation and persists each step', async () => {
     const saved: string[] = [];
     const run = setUpKeys(new Keyring([keyA]), async (keys) => void saved.push(keys.map((key) => key[0]).join()));
     expect(await run('install', keyB.toString('base64'))).toMatchObject({ numResponses: 1, error: null });
@@ -286,7 +286,7 @@ describe('a question about keys', () => {
     ['use', keyB, 'Requested key is not in the keyring'],
     ['remove', keyA, 'Removing the primary key is not allowed'],
     ['install', Buffer.alloc(5), 'key size must be 16, 24 or 32 bytes'],
-  ] as const)('to %s a wrong key fails with the peers words', async (operation, key, message) => {
+  ] as const)("to %s an invalid key fails with Serf's message", async (operation, key, message) => {
     const result = await setUpKeys(new Keyring([keyA]))(operation, key.toString('base64'));
     expect(result.error).toBe('1/1 nodes reported failure');
     expect(result.messages).toEqual(new Map([['self', message]]));
@@ -300,19 +300,19 @@ describe('a question about keys', () => {
     expect(result).toMatchObject({ error: '1/1 nodes reported failure', messages: new Map([['self', message]]) });
   });
 
-  test('fails when the ring cannot be written down', async () => {
+  test('fails if the keyring cannot be saved', async () => {
     const run = setUpKeys(new Keyring([keyA]), () => Promise.reject(new Error('disk full')));
     expect((await run('install', keyB.toString('base64'))).messages.get('self')).toBe('disk full');
   });
 
-  test('lists as many keys as fit a packet, and says so', async () => {
+  test('lists as many keys as fit in a packet and reports the truncation', async () => {
     const many = Array.from({ length: 60 }, (_, i) => Buffer.alloc(32, i));
     const { keys, messages } = await setUpKeys(new Keyring(many))('list');
     expect(keys.size).toBeGreaterThan(15);
     expect(messages.get('self')).toBe(`truncated key list response, showing first ${keys.size} of 60 keys`);
   });
 
-  test('is refused before it is asked when the key is no base64', async () => {
+  test('is rejected before it is sent if the key is not valid base64', async () => {
     await expect(setUpKeys(new Keyring([keyA]))('install', 'a*b')).rejects.toThrow(
       'illegal base64 data at input byte 1',
     );
@@ -320,14 +320,14 @@ describe('a question about keys', () => {
 });
 
 describe('a keyring file', () => {
-  test('is a list of base64, the primary first', () => {
+  test('is a JSON array of base64 keys with the primary key first', () => {
     const keys = [Buffer.alloc(16, 1), Buffer.alloc(32, 2)];
     const file = formatKeyringFile(keys);
     expect(file).toBe(`[\n  "${keys[0]!.toString('base64')}",\n  "${keys[1]!.toString('base64')}"\n]`);
     expect(parseKeyringFile(file)).toEqual(keys);
   });
 
-  test.each(['', '{}', '[]', '[1]', '["a*"]'])('is not %j', (file) => {
+  test.each(['', '{}', '[]', '[1]', '["a*"]'])('with the content %j is rejected', (file) => {
     expect(() => parseKeyringFile(file)).toThrow(/keyring file|base64/);
   });
 });

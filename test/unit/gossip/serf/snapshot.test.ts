@@ -10,7 +10,7 @@ const replay = (text: string, rejoinAfterLeave = false) => {
 };
 
 describe('reading a snapshot', () => {
-  test('gives who was alive, and the clocks', () => {
+  test('returns the alive members and the clocks', () => {
     const text = [
       'alive: a 10.0.0.1:7946',
       'clock: 3',
@@ -19,7 +19,7 @@ describe('reading a snapshot', () => {
       'not-alive: b',
       'event-clock: 7',
       'coordinate: {}',
-      '# said by somebody',
+      '# a comment',
       'query-clock: 9',
       'clock: 5',
       '',
@@ -34,18 +34,18 @@ describe('reading a snapshot', () => {
 
   const left = 'alive: a 10.0.0.1:1\nclock: 4\nevent-clock: 2\nleave\n';
 
-  test('gives nothing after a leave', () => {
+  test('returns an empty state after a leave', () => {
     expect(replay(left)).toEqual({ alive: {}, memberTime: 0, eventTime: 0, queryTime: 0 });
   });
 
-  test('gives everything after a leave when told to rejoin', () => {
+  test('ignores a leave with rejoinAfterLeave', () => {
     expect(replay(left, true)).toEqual({ alive: { a: '10.0.0.1:1' }, memberTime: 4, eventTime: 2, queryTime: 0 });
   });
 
   test.each([
-    ['a line cut by a crash', 'alive: a 10.0.0.1:1\nalive: b 10.0'],
-    ['lines of another kind', 'alive: a 10.0.0.1:1\nfoo: bar\nalive:\nclock: x\nclock: 99999999999999999999\n'],
-  ])('passes over %s', (_, text) => {
+    ['a line truncated by a crash', 'alive: a 10.0.0.1:1\nalive: b 10.0'],
+    ['unknown and malformed lines', 'alive: a 10.0.0.1:1\nfoo: bar\nalive:\nclock: x\nclock: 99999999999999999999\n'],
+  ])('skips %s', (_, text) => {
     expect(replay(text)).toEqual({ alive: { a: '10.0.0.1:1' }, memberTime: 0, eventTime: 0, queryTime: 0 });
   });
 });
@@ -89,7 +89,7 @@ describe('writing a snapshot', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('notes no members after a leave, but still the clocks', async () => {
+  test('records only the clocks after a leave', async () => {
     const { file, snapshot } = setUp();
     snapshot.memberAlive('a', '10.0.0.1:1');
     await snapshot.leave();
@@ -100,14 +100,14 @@ describe('writing a snapshot', () => {
     expect(file.text).toBe('alive: a 10.0.0.1:1\nleave\n');
   });
 
-  test('never lets a name make lines of its own', () => {
+  test('prevents line injection through a member name', () => {
     const { file, snapshot } = setUp();
     snapshot.memberAlive('evil\nleave', '10.0.0.1:1');
     snapshot.memberGone('evil\nleave');
     expect(file.text).toBe('');
   });
 
-  test('begins anew when much of it is history, and says the same', () => {
+  test('compacts a large file without changing its state', () => {
     const { file, snapshot } = setUp();
     snapshot.memberAlive('stays', '10.0.0.9:1');
     let largest = 0;
@@ -121,7 +121,7 @@ describe('writing a snapshot', () => {
     expect(replay(file.text)).toMatchObject({ alive: { stays: '10.0.0.9:1' }, eventTime: 19_999 });
   });
 
-  test.each([false, true])('keeps the meaning of a leave over a new file (rejoin: %s)', async (rejoinAfterLeave) => {
+  test.each([false, true])('preserves a leave across compaction (rejoin: %s)', async (rejoinAfterLeave) => {
     const { file, snapshot } = setUp({ rejoinAfterLeave });
     snapshot.memberAlive('a', '10.0.0.1:1');
     await snapshot.leave();
@@ -129,7 +129,7 @@ describe('writing a snapshot', () => {
     expect(Object.keys(replay(file.text, rejoinAfterLeave).alive)).toEqual(rejoinAfterLeave ? ['a'] : []);
   });
 
-  test('repairs the end of a file that a crash has cut', () => {
+  test('repairs a file that was truncated by a crash', () => {
     const { file, snapshot } = setUp({ text: 'alive: a 10.0.0.1:1\nalive: b 10.0' });
     snapshot.memberAlive('c', '10.0.0.3:1');
     expect(replay(file.text).alive).toEqual({ a: '10.0.0.1:1', c: '10.0.0.3:1' });

@@ -1,4 +1,4 @@
-// Every recorded message of serf is decoded, compared with what the recording says it means, and encoded again.
+// Decodes every recorded Serf message, compares it with the recorded fields and re-encodes it.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -49,7 +49,7 @@ const securityOf = ({ keys, label }: Vector): Security => ({
   label: Buffer.from(label ?? '', 'utf8'),
 });
 
-/** serf's messages inside a recorded datagram. */
+/** Returns the Serf messages in a recorded packet. */
 function userMessages(vector: Vector): Uint8Array[] {
   const messages: Uint8Array[] = [];
   openPacket(
@@ -76,7 +76,7 @@ const messageShapes: Readonly<Record<number, Shape<unknown, never>>> = {
   [messageType.keyResponse]: keyResponse,
 };
 
-/** Bytes as the recordings write them. */
+/** Converts byte arrays to the notation of the recordings. */
 function asRecorded(value: unknown): unknown {
   if (value instanceof Uint8Array) return { bytes: Buffer.from(value).toString('hex') };
   if (Array.isArray(value)) return value.map(asRecorded);
@@ -84,14 +84,14 @@ function asRecorded(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, asRecorded(item)]));
 }
 
-/** All objects of a recording that describe a message of serf. */
+/** Returns all objects in a recording that describe a Serf message. */
 function described(value: unknown): { readonly serfType: number; readonly fields?: unknown }[] {
   if (typeof value !== 'object' || value === null) return [];
   const inner = Object.values(value).flatMap(described);
   return 'serfType' in value ? [value as { readonly serfType: number }, ...inner] : inner;
 }
 
-/** Decodes a message and those it holds, checks that each encodes to the same bytes, and returns them. */
+/** Decodes a message and its nested messages, checks that each re-encodes to the same bytes, and returns them. */
 function roundTrip(message: Uint8Array): { readonly serfType: number; readonly fields?: unknown }[] {
   const type = message[0]!;
   if (type === messageType.relay) {
@@ -104,7 +104,7 @@ function roundTrip(message: Uint8Array): { readonly serfType: number; readonly f
   const shape = messageShapes[type] as Shape<unknown>;
   expect(shape, `type ${type}`).toBeDefined();
   const fields = decodeShape(shape, message.subarray(1));
-  // The one field that is sent empty, not nil; reading makes no difference between them.
+  // This is the only field that is sent as empty rather than nil. Decoding does not distinguish the two.
   const written = type === messageType.keyRequest ? { Key: (fields as { Key: null }).Key ?? new Uint8Array() } : fields;
   expect(Buffer.from(encodeMessage(type, shape, written)).toString('hex')).toBe(Buffer.from(message).toString('hex'));
   const { Payload, Name } = (fields ?? {}) as { readonly Payload?: Uint8Array | null; readonly Name?: string };
@@ -118,7 +118,7 @@ const vectors = [...fixture('serf-messages'), ...fixture('encryption')].filter(
 );
 
 describe('recorded messages', () => {
-  test('are all there', () => {
+  test('are all loaded', () => {
     expect(vectors.length).toBeGreaterThanOrEqual(19);
   });
 
@@ -131,7 +131,7 @@ describe('recorded messages', () => {
     }
   });
 
-  test('filters of a query', () => {
+  test('query filters round-trip', () => {
     const vector = vectors.find(({ name }) => name === 'query-node-and-tag-filter')!;
     const { Filters } = decodeShape(query, userMessages(vector)[0]!.subarray(1));
     const [nodes, tag] = Filters!;
@@ -144,7 +144,7 @@ describe('recorded messages', () => {
   });
 });
 
-describe('recorded exchanges of states', () => {
+describe('recorded push/pull states', () => {
   const streams = fixture('memberlist-tcp').filter(({ name }) => name.startsWith('pushpull'));
 
   test.each(streams.map((vector) => [vector.name, vector] as const))('%s', (_, vector) => {
@@ -157,7 +157,7 @@ describe('recorded exchanges of states', () => {
     const [recorded] = described(vector.decoded) as { fields: Record<string, unknown> }[];
     const { Events, ...rest } = recorded!.fields;
     expect(state).toMatchObject(rest);
-    // Real peers send all slots; a list that is missing, as a peer accepts it, has no way back.
+    // Real Serf nodes send all slots. They also accept a missing list, but that cannot be re-encoded identically.
     expect(Events === null).toBe(vector.direction === 'to-real-peer');
     if (Events === null) return;
     expect(state.Events.length).toBe(512);
