@@ -1,4 +1,4 @@
-// Requests that no server sends: one packet of somebody must not stop a server, nor hold it up.
+// Checks that invalid Raft requests can neither stop nor block a server.
 import { describe, expect, test } from 'vitest';
 import {
   DirectorySnapshotStore,
@@ -67,27 +67,27 @@ const huge = Number.MAX_SAFE_INTEGER;
 const configuration = { ...command(1), Type: logTypes.configuration };
 
 test.each<[string, RaftRequest, string]>([
-  ['a term that nothing could follow', append({ Term: huge }), 'too large'],
-  ['a commit index that nothing could follow', append({ LeaderCommitIndex: huge }), 'too large'],
-  ['a vote for a term that nothing could follow', vote({ Term: huge }), 'too large'],
-  ['a candidate with an endless address', vote({ Candidate: 'x'.repeat(10_000) }), 'an address of 10000 bytes'],
+  ['a term near overflow', append({ Term: huge }), 'too large'],
+  ['a commit index near overflow', append({ LeaderCommitIndex: huge }), 'too large'],
+  ['a vote request with a term near overflow', vote({ Term: huge }), 'too large'],
+  ['an oversized candidate address', vote({ Candidate: 'x'.repeat(10_000) }), 'an address of 10000 bytes'],
   ['a snapshot larger than memory', install({ Size: 2 ** 50 }), 'a snapshot of 1125899906842624 bytes'],
-  ['a snapshot of less than nothing', install({ Size: -1 }), 'a snapshot of -1 bytes'],
+  ['a negative snapshot size', install({ Size: -1 }), 'a snapshot of -1 bytes'],
   ['a gap between entries', append({ Entries: [command(1), command(3)] }), 'entry 3 stands where entry 2 should'],
-  ['entries that do not begin behind the last', append({ Entries: [command(2)] }), 'entry 2 stands where entry 1'],
-  ['terms that go down', append({ Entries: [command(1, 2), command(2, 1)] }), 'entry 2 of term 1 does not follow 2'],
-  ['an entry of a term to come', append({ Entries: [command(1, 4)] }), 'entry 1 of term 4'],
-  ['an entry of no known type', append({ Entries: [{ ...command(1), Type: 77 }] }), 'unknown type 77'],
+  ['entries that do not follow the previous index', append({ Entries: [command(2)] }), 'entry 2 stands where entry 1'],
+  ['decreasing terms', append({ Entries: [command(1, 2), command(2, 1)] }), 'entry 2 of term 1 does not follow 2'],
+  ['an entry of a future term', append({ Entries: [command(1, 4)] }), 'entry 1 of term 4'],
+  ['an unknown entry type', append({ Entries: [{ ...command(1), Type: 77 }] }), 'unknown type 77'],
   [
-    'a configuration that is none',
+    'a malformed configuration',
     append({ Entries: [{ ...configuration, Data: Buffer.from('ff', 'hex') }] }),
     'the configuration of entry 1',
   ],
-])('%s is told', (_, request, problem) => {
+])('validation rejects %s', (_, request, problem) => {
   expect(requestProblem(request)).toContain(problem);
 });
 
-test('what servers send is none', () => {
+test('validation accepts well-formed requests', () => {
   expect(requestProblem(append({}))).toBeUndefined();
   expect(requestProblem(append({ Entries: [command(1), command(2, 3)] }))).toBeUndefined();
   expect(requestProblem(install({ Size: 1024 }))).toBeUndefined();
@@ -95,13 +95,13 @@ test('what servers send is none', () => {
 });
 
 describe('a leader', () => {
-  /** Alone in its cluster, so that it leads; requests go in over a connection. */
+  /** Starts the leader of a single-server cluster and returns a function that sends it requests over a connection. */
   async function leading() {
     const clock = new VirtualClock();
     const { logger, lines } = recordingLogger();
     const disk = new FaultyDisk({ clock, random: new SeededRandom(1), latencyMs: 0 }).mount();
     await disk.makeDirectory('raft');
-    const transport = new NetworkTransport({ clock, logger, dial: () => Promise.reject(new Error('nobody')) });
+    const transport = new NetworkTransport({ clock, logger, dial: () => Promise.reject(new Error('no peers')) });
     const failures: Error[] = [];
     const node = await RaftNode.start({
       id: 'a',
@@ -143,14 +143,14 @@ describe('a leader', () => {
     return { clock, node, lines, failures, said };
   }
 
-  test('goes on leading when somebody else claims its term', async () => {
+  test('keeps leading when another server claims the same term', async () => {
     const { node, failures, said } = await leading();
     expect(await said(append({ Term: node.term }))).toContain(`two leaders in term ${node.term}`);
     expect(failures).toEqual([]);
     expect(node.isLeader).toBe(true);
   });
 
-  test('keeps what is committed when a later leader contradicts it', async () => {
+  test('keeps committed entries when a later leader sends conflicting ones', async () => {
     const { clock, node, failures, said } = await leading();
     const Term = node.term + 1;
     const proposed = node.propose(Buffer.from('kept'));
@@ -164,10 +164,10 @@ describe('a leader', () => {
   });
 });
 
-test('a snapshot that does not come on is given up, and makes room for another', async () => {
+test('a stalled snapshot transfer is aborted', async () => {
   const clock = new VirtualClock();
   const { logger, lines } = recordingLogger();
-  const transport = new NetworkTransport({ clock, logger, dial: () => Promise.reject(new Error('nobody')) });
+  const transport = new NetworkTransport({ clock, logger, dial: () => Promise.reject(new Error('no peers')) });
   let broken: unknown;
   transport.serve(async (_, body) => {
     try {
@@ -176,7 +176,7 @@ test('a snapshot that does not come on is given up, and makes room for another',
       broken = error;
       throw error;
     }
-    throw new Error('it was not to come');
+    throw new Error('the snapshot should not have completed');
   });
   const { a, b, settle } = streamPair();
   record(a);

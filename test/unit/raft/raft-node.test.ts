@@ -1,4 +1,4 @@
-// Servers as their users see them, on simulated disks and a simulated network where nothing goes wrong unasked.
+// Tests the public API of RaftNode on simulated disks and a simulated network, without random faults.
 import { describe, expect, test, vi } from 'vitest';
 import {
   type Configuration,
@@ -54,7 +54,7 @@ class Cluster {
     return node;
   }
 
-  /** Lets time go on until `promise` settles. */
+  /** Advances virtual time until `promise` settles. */
   async settle<T>(promise: Promise<T>): Promise<T> {
     const state = { settled: false };
     const done = (): void => void (state.settled = true);
@@ -89,12 +89,12 @@ async function founded(...ids: readonly string[]): Promise<Cluster> {
   for (const id of ids) await cluster.start(id);
   await cluster.settle(cluster.nodes.get(ids[0]!)!.bootstrap(members(...ids)));
   await cluster.leader();
-  // The others learn who is in the cluster.
+  // Wait for the configuration to reach the followers.
   await cluster.clock.advance(300);
   return cluster;
 }
 
-test('a leader that was frozen knows by the clock that another may lead, before it hears of any', async () => {
+test('a leader that was paused detects its expired lease from the clock alone', async () => {
   const cluster = await founded('a', 'b', 'c');
   const leader = await cluster.leader();
   const follower = [...cluster.nodes.values()].find((node) => node !== leader)!;
@@ -116,14 +116,14 @@ describe('a single server', () => {
     expect(node.stats()).toMatchObject({ last_contact: 'never', num_peers: '0', state: 'Follower' });
   });
 
-  test('has the configuration at 1, its no-op at 2 and the first command behind', async () => {
+  test('has the configuration at index 1, the no-op at 2 and the first command at 3', async () => {
     const cluster = await founded('a');
     expect(await cluster.write('one')).toBe(3);
     const entry = await cluster.settle(cluster.nodes.get('a')!.propose(Buffer.from('two')));
     expect(entry).toEqual({ index: 4, result: 2 });
   });
 
-  test('has after a restart all that it had, and takes more', async () => {
+  test('recovers its state after a restart and accepts new commands', async () => {
     const cluster = await founded('a');
     for (const text of ['one', 'two', 'three']) await cluster.write(text);
     await cluster.stop('a');
@@ -136,7 +136,7 @@ describe('a single server', () => {
     expect(cluster.machines.get('a')!.applied).toHaveLength(4);
   });
 
-  test('starts from its snapshot, and goes on behind it', async () => {
+  test('recovers from its snapshot and the entries after it', async () => {
     const cluster = await founded('a');
     for (let i = 0; i < 50; i++) await cluster.write(`command ${i}`);
     const node = cluster.nodes.get('a')!;
@@ -152,7 +152,7 @@ describe('a single server', () => {
     expect(cluster.machines.get('a')!.applied).toHaveLength(51);
   });
 
-  test('gives way while it writes a snapshot that takes its time', async () => {
+  test('yields to the event loop while it writes a slow snapshot', async () => {
     const cluster = await founded('a');
     let spentMs = 0;
     const realMs = cluster.clock.monotonicMs.bind(cluster.clock);
@@ -169,7 +169,7 @@ describe('a single server', () => {
     expect(after.mock.calls.filter(([delayMs]) => delayMs === 0)).toHaveLength(50);
   });
 
-  test('writes what comes in one turn of the event loop at once, however many promises each came through', async () => {
+  test('batches the proposals of one event loop iteration, regardless of their microtask depth', async () => {
     const cluster = await founded('a');
     const node = cluster.nodes.get('a')!;
     const append = vi.spyOn(SegmentedLog.prototype, 'append');
@@ -182,14 +182,14 @@ describe('a single server', () => {
     append.mockRestore();
   });
 
-  test('can be bootstrapped once', async () => {
+  test('can be bootstrapped only once', async () => {
     const cluster = await founded('a');
     await expect(cluster.settle(cluster.nodes.get('a')!.bootstrap(members('a')))).rejects.toMatchObject({
       code: 'already-bootstrapped',
     });
   });
 
-  test('takes over the state of an archive, as its next entry', async () => {
+  test("restores an archive at the index after the archive's", async () => {
     const cluster = await founded('a');
     await cluster.write('old');
     const node = cluster.nodes.get('a')!;
@@ -206,7 +206,7 @@ describe('a single server', () => {
     expect(cluster.machines.get('a')!.applied).toEqual(['restored', 'new']);
   });
 
-  test('keeps its state when an archive is none', async () => {
+  test('keeps its state when an archive is invalid', async () => {
     const cluster = await founded('a');
     await cluster.write('old');
     const node = cluster.nodes.get('a')!;
@@ -218,7 +218,7 @@ describe('a single server', () => {
     expect(cluster.machines.get('a')!.applied).toEqual(['old', 'new']);
   });
 
-  test('refuses everything once it is closed', async () => {
+  test('rejects proposals after it is closed', async () => {
     const cluster = await founded('a');
     const node = cluster.nodes.get('a')!;
     await cluster.stop('a');
@@ -228,7 +228,7 @@ describe('a single server', () => {
 });
 
 describe('three servers', () => {
-  test('have one leader, and the same state', async () => {
+  test('elect one leader and replicate the same state', async () => {
     const cluster = await founded('a', 'b', 'c');
     for (const text of ['one', 'two']) await cluster.write(text);
     await cluster.clock.advance(500);
@@ -245,7 +245,7 @@ describe('three servers', () => {
     await cluster.settle(leader.verifyLeader());
   });
 
-  test('go on without one, and it catches up', async () => {
+  test('continue without one server, which catches up after a restart', async () => {
     const cluster = await founded('a', 'b', 'c');
     const first = await cluster.leader();
     const id = [...cluster.nodes].find(([, node]) => node === first)![0];
@@ -256,7 +256,7 @@ describe('three servers', () => {
     expect(cluster.machines.get(id)!.applied).toEqual(['without']);
   });
 
-  test('tell the leader when it is cut off: its writes are in doubt, and it leads no more', async () => {
+  test('depose a partitioned leader, whose pending requests fail with leadership-lost', async () => {
     const cluster = await founded('a', 'b', 'c');
     const leader = await cluster.leader();
     const id = [...cluster.nodes].find(([, node]) => node === leader)![0];
@@ -274,7 +274,7 @@ describe('three servers', () => {
     for (const machine of cluster.machines.values()) expect(machine.applied).toEqual(['kept']);
   });
 
-  test('hand leadership over', async () => {
+  test('transfer leadership', async () => {
     const cluster = await founded('a', 'b', 'c');
     const leader = await cluster.leader();
     const target = [...cluster.nodes].find(([, node]) => node !== leader)![0];
@@ -284,12 +284,12 @@ describe('three servers', () => {
     await cluster.clock.advanceUntil(() => cluster.nodes.get(target)!.isLeader, 5000);
     expect(seen).toContain('leader');
     stop();
-    await expect(cluster.settle(cluster.nodes.get(target)!.transferLeadership('nobody'))).rejects.toThrow(
+    await expect(cluster.settle(cluster.nodes.get(target)!.transferLeadership('unknown'))).rejects.toThrow(
       'cannot find peer',
     );
   });
 
-  test('give way while they install a restored state, so that the leader hears from them', async () => {
+  test('yield to the event loop while they install a restored state, so that heartbeats continue', async () => {
     const cluster = await founded('a', 'b', 'c');
     await cluster.write('first');
     const follower = cluster.machines.get([...cluster.nodes].find(([, node]) => !node.isLeader)![0])!;
@@ -310,7 +310,7 @@ describe('three servers', () => {
     expect(Math.max(...bytesOfTurns)).toBeLessThanOrEqual(16 * 1024);
   });
 
-  test('send a snapshot to whoever is too far behind', async () => {
+  test('send a snapshot to a follower that lags too far', async () => {
     const cluster = new Cluster();
     for (const id of ['a', 'b', 'c']) await cluster.start(id, 5);
     await cluster.settle(cluster.nodes.get('a')!.bootstrap(members('a', 'b', 'c')));
@@ -327,7 +327,7 @@ describe('three servers', () => {
     expect(node.configuration.configuration).toEqual(members('a', 'b', 'c'));
   });
 
-  test('all take over the state of an archive', async () => {
+  test('all restore the state of an archive', async () => {
     const cluster = await founded('a', 'b', 'c');
     await cluster.write('old');
     const pieces = async function* pieces(): AsyncGenerator<Uint8Array> {
@@ -340,8 +340,8 @@ describe('three servers', () => {
   });
 });
 
-describe('members', () => {
-  test('come as non-voters, become voters, and go', async () => {
+describe('membership changes', () => {
+  test('add, promote, demote and remove a server', async () => {
     const cluster = await founded('a');
     await cluster.write('one');
     const b = await cluster.start('b');
@@ -365,7 +365,7 @@ describe('members', () => {
     await expect(cluster.settle(leader.removeServer('a'))).rejects.toThrow('need at least one voter');
   });
 
-  test('one change waits for the other', async () => {
+  test('are applied one at a time', async () => {
     const cluster = await founded('a');
     for (const id of ['b', 'c']) await cluster.start(id);
     const leader = cluster.nodes.get('a')!;
@@ -375,7 +375,7 @@ describe('members', () => {
     expect(leader.configuration.configuration).toEqual(members('a', 'b', 'c'));
   });
 
-  test('a leader that goes leads until that is agreed, and no longer', async () => {
+  test('make a removed leader step down once its removal is committed', async () => {
     const cluster = await founded('a', 'b', 'c');
     const leader = await cluster.leader();
     const id = [...cluster.nodes].find(([, node]) => node === leader)![0];
@@ -385,7 +385,7 @@ describe('members', () => {
     const next = await cluster.leader();
     expect(next.configuration.configuration.Servers).toHaveLength(2);
     await cluster.clock.advance(20_000);
-    // Who was taken out does not stand for election again.
+    // A removed server does not start elections.
     expect(leader.term).toBeLessThanOrEqual(term + 1);
     expect(leader.role).toBe('follower');
   });

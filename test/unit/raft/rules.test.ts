@@ -1,4 +1,4 @@
-// The rules of consensus one by one.
+// Tests the individual Raft rules.
 import { describe, expect, test } from 'vitest';
 import {
   changedConfiguration,
@@ -40,45 +40,39 @@ describe('a vote', () => {
   const voted = { hard: { currentTerm: 6, votedTerm: 6, votedFor: 'c:8300' } };
 
   test.each([
-    ['is given to a log as good as ours', {}, {}, true, true],
-    ['is given to a longer log', {}, { LastLogIndex: 11 }, true, true],
-    ['is given to a shorter log of a later term', {}, { LastLogIndex: 1, LastLogTerm: 5 }, true, true],
-    ['is not given to a shorter log, whose term counts all the same', {}, { LastLogIndex: 9 }, false, true],
-    ['is not given to a longer log of an earlier term', {}, { LastLogIndex: 99, LastLogTerm: 3 }, false, true],
-    ['is not given in an earlier term', {}, { Term: 4 }, false, false],
-    ['is given in the same term when none was given yet', {}, { Term: 5 }, true, false],
-    ['is not given twice in a term', voted, {}, false, false],
-    ['is given again to the same candidate', voted, { Candidate: 'c:8300' }, true, false],
-    ['is not given while a leader is heard, and the term does not count', { leader: 'a:8300' }, {}, false, false],
-    ['is given to the leader that is heard', { leader: 'b:8300' }, {}, true, true],
-    [
-      'is given while a leader is heard that hands over',
-      { leader: 'a:8300' },
-      { LeadershipTransfer: true },
-      true,
-      true,
-    ],
-    ['is given to a server that is not in the configuration', {}, { Candidate: 'x:8300' }, true, true],
+    ['is granted to an equally up-to-date log', {}, {}, true, true],
+    ['is granted to a longer log', {}, { LastLogIndex: 11 }, true, true],
+    ['is granted to a shorter log with a later term', {}, { LastLogIndex: 1, LastLogTerm: 5 }, true, true],
+    ['is denied to a shorter log, but the term is adopted', {}, { LastLogIndex: 9 }, false, true],
+    ['is denied to a longer log with an earlier term', {}, { LastLogIndex: 99, LastLogTerm: 3 }, false, true],
+    ['is denied in an earlier term', {}, { Term: 4 }, false, false],
+    ['is granted in the current term if the server has not voted yet', {}, { Term: 5 }, true, false],
+    ['is denied to a second candidate in the same term', voted, {}, false, false],
+    ['is granted again to the same candidate', voted, { Candidate: 'c:8300' }, true, false],
+    ['is denied while there is a leader, and the term is not adopted', { leader: 'a:8300' }, {}, false, false],
+    ['is granted to the current leader', { leader: 'b:8300' }, {}, true, true],
+    ['is granted during a leadership transfer', { leader: 'a:8300' }, { LeadershipTransfer: true }, true, true],
+    ['is granted to a server that is not in the configuration', {}, { Candidate: 'x:8300' }, true, true],
   ])('%s', (_, state, fields, granted, adoptTerm) => {
     expect(judgeVote({ ...elector, ...state }, { ...request, ...fields })).toEqual({ granted, adoptTerm });
   });
 
   const preVote = { Addr: 'b:8300', ID: 'b', LastLogIndex: 10, LastLogTerm: 4, ProtocolVersion: 3, Term: 6 };
   test.each([
-    ['is promised to a log as good as ours', {}, {}, true],
-    ['is promised in our own term', {}, { Term: 5 }, true],
-    ['is not promised in an earlier term', {}, { Term: 4 }, false],
-    ['is not promised while another leader is heard', { leader: 'a:8300' }, {}, false],
-    ['is not promised to a shorter log', {}, { LastLogIndex: 9 }, false],
-    ['is not promised to a stranger', {}, { ID: 'x' }, false],
-    ['is promised to anyone by a server without configuration', { configuration: { Servers: [] } }, { ID: 'x' }, true],
+    ['is granted to an equally up-to-date log', {}, {}, true],
+    ['is granted in the current term', {}, { Term: 5 }, true],
+    ['is denied in an earlier term', {}, { Term: 4 }, false],
+    ['is denied while there is another leader', { leader: 'a:8300' }, {}, false],
+    ['is denied to a shorter log', {}, { LastLogIndex: 9 }, false],
+    ['is denied to an unknown server', {}, { ID: 'x' }, false],
+    ['is granted to any server if there is no configuration', { configuration: { Servers: [] } }, { ID: 'x' }, true],
     [
-      'is not promised to one without a vote',
+      'is denied to a non-voter',
       { configuration: { Servers: [server('a'), server('b', suffrage.nonvoter)] } },
       {},
       false,
     ],
-  ])('%s', (_, state, fields, granted) => {
+  ])('in a pre-vote %s', (_, state, fields, granted) => {
     expect(judgePreVote({ ...elector, ...state }, { ...preVote, ...fields })).toBe(granted);
   });
 
@@ -98,20 +92,20 @@ test.each([
   ['two of three', [7, 5, 0], 1, 0, 5],
   ['two of four are not enough', [9, 9, 2, 1], 1, 0, 2],
   ['three of five', [9, 8, 7, 1, 1], 1, 0, 7],
-  ['not an entry of an old term', [7, 5, 0], 6, 4, 4],
-  ['from the first entry of the own term on', [7, 6, 0], 6, 4, 6],
-  ['never back', [3, 2, 1], 1, 9, 9],
-  ['nobody votes', [], 1, 3, 3],
+  ['an entry of an old term is not committed', [7, 5, 0], 6, 4, 4],
+  ['the first entry of the current term is committed', [7, 6, 0], 6, 4, 6],
+  ['the index never decreases', [3, 2, 1], 1, 9, 9],
+  ['there are no voters', [], 1, 3, 3],
 ])('commit: %s', (_, matches, ownTermStart, current, expected) => {
   expect(commitIndexFor(matches, ownTermStart, current)).toBe(expected);
 });
 
 test.each([
-  ['alone', [], true, { held: true, checkInMs: 500 }],
-  ['one of two others answers', [100, 900], true, { held: true, checkInMs: 400 }],
-  ['nobody answers', [600, 900], true, { held: false, checkInMs: 500 }],
-  ['looked at no more often than every 10 ms', [499, 900], true, { held: true, checkInMs: 10 }],
-  ['a leader without a vote needs two of two', [100, 900], false, { held: false, checkInMs: 400 }],
+  ['a single voter holds it', [], true, { held: true, checkInMs: 500 }],
+  ['it is held if one of two other voters responds', [100, 900], true, { held: true, checkInMs: 400 }],
+  ['it is lost if no other voter responds', [600, 900], true, { held: false, checkInMs: 500 }],
+  ['it is checked at most every 10 ms', [499, 900], true, { held: true, checkInMs: 10 }],
+  ['a non-voting leader needs both voters', [100, 900], false, { held: false, checkInMs: 400 }],
 ])('lease: %s', (_, ages, selfVotes, expected) => {
   expect(leaseState(ages, selfVotes, 500)).toEqual(expected);
 });
@@ -123,18 +117,18 @@ test.each([
   [4, 40],
   [12, 10_240],
   [99, 10_240],
-])('after %i failures a follower is left alone for %i ms', (failures, ms) => {
+])('the backoff after %i failures is %i ms', (failures, ms) => {
   expect(backoffMs(failures)).toBe(ms);
 });
 
-describe('a change of members', () => {
+describe('a membership change', () => {
   const nonvoter = server('d', suffrage.nonvoter);
   const members = { Servers: [...three.Servers, nonvoter] };
   test.each<[string, ConfigurationChange, readonly Server[]]>([
     ['adds a voter at the end', { kind: 'addVoter', id: 'e', address: 'e:8300' }, [...members.Servers, server('e')]],
-    ['makes a non-voter a voter', { kind: 'addVoter', id: 'd', address: 'd:8300' }, [...three.Servers, server('d')]],
+    ['promotes a non-voter', { kind: 'addVoter', id: 'd', address: 'd:8300' }, [...three.Servers, server('d')]],
     [
-      'moves a voter',
+      "updates a voter's address",
       { kind: 'addVoter', id: 'b', address: 'n:8300' },
       [server('a'), { ...server('b'), Address: 'n:8300' }, server('c'), nonvoter],
     ],
@@ -144,17 +138,17 @@ describe('a change of members', () => {
       [...members.Servers, server('e', suffrage.nonvoter)],
     ],
     [
-      'leaves a voter its vote when it is added as non-voter, and moves it',
+      'that adds an existing voter as a non-voter only updates its address',
       { kind: 'addNonvoter', id: 'b', address: 'n:8300' },
       [server('a'), { ...server('b'), Address: 'n:8300' }, server('c'), nonvoter],
     ],
     [
-      'takes a vote',
+      'demotes a voter',
       { kind: 'demoteVoter', id: 'b' },
       [server('a'), server('b', suffrage.nonvoter), server('c'), nonvoter],
     ],
-    ['takes no vote from a stranger', { kind: 'demoteVoter', id: 'x' }, members.Servers],
-    ['removes', { kind: 'removeServer', id: 'b' }, [server('a'), server('c'), nonvoter]],
+    ['ignores the demotion of an unknown server', { kind: 'demoteVoter', id: 'x' }, members.Servers],
+    ['removes a server', { kind: 'removeServer', id: 'b' }, [server('a'), server('c'), nonvoter]],
   ])('%s', (_, change, expected) => {
     expect(changedConfiguration(members, change).Servers).toEqual(expected);
   });
@@ -164,12 +158,12 @@ describe('a change of members', () => {
     ['empty ID', { kind: 'addVoter', id: '', address: 'x:1' }],
     ['empty address', { kind: 'addVoter', id: 'x', address: '' }],
     ['duplicate address', { kind: 'addVoter', id: 'x', address: 'a:8300' }],
-  ])('is refused: %s', (text, change) => {
+  ])('is rejected: %s', (text, change) => {
     expect(() => changedConfiguration({ Servers: [server('a')] }, change)).toThrow(text);
   });
 });
 
-test('configurations come into force when stored, and go with the log', () => {
+test('a configuration takes effect when stored and is rolled back by truncation', () => {
   const history = new ConfigurationHistory();
   history.stored(1, three);
   history.committedThrough(1);
@@ -181,7 +175,7 @@ test('configurations come into force when stored, and go with the log', () => {
   expect(() => history.truncatedFrom(1)).toThrow('was cut off');
 });
 
-test('the terms of a log survive cuts and compaction', () => {
+test('log terms stay correct after truncation and compaction', () => {
   const terms = new LogTerms();
   for (const [index, term] of [1, 1, 2, 2, 2, 5].entries()) terms.append(index + 1, term);
   const known = (): (number | undefined)[] => [0, 1, 2, 3, 5, 6, 7].map((index) => terms.term(index));
@@ -199,8 +193,8 @@ test('the terms of a log survive cuts and compaction', () => {
   expect(() => terms.append(91, 6)).toThrow('below');
 });
 
-describe('what depends on the disk', () => {
-  test('waits for its write and all before it, in order', () => {
+describe('durability tracking', () => {
+  test('releases an item only after its write and all earlier writes', () => {
     const durability = new Durability<string>(3);
     const first = durability.issue();
     const second = durability.issueAppend(5);
@@ -211,7 +205,7 @@ describe('what depends on the disk', () => {
     expect(durability.durableIndex).toBe(5);
   });
 
-  test('does not count what is cut off while it is written', () => {
+  test('does not count entries that are truncated while being written', () => {
     const durability = new Durability<string>(3);
     const append = durability.issueAppend(9);
     const cut = durability.issueCut(2);
@@ -223,8 +217,8 @@ describe('what depends on the disk', () => {
   });
 });
 
-describe('the question who leads', () => {
-  test('needs a majority of answers to heartbeats sent after it', () => {
+describe('leadership verification', () => {
+  test('needs a majority of responses to heartbeats sent after the request', () => {
     const verification = new Verification();
     verification.ask(1);
     verification.answer('b', 0);
@@ -238,13 +232,13 @@ describe('the question who leads', () => {
     expect(verification.wants('b')).toBe(false);
   });
 
-  test('is answered at once where there is nobody else', () => {
+  test('succeeds immediately for a single voter', () => {
     const verification = new Verification();
     verification.ask(1);
     expect(verification.takeProven([], true)).toEqual([1]);
   });
 
-  test('needs both others when the leader has no vote', () => {
+  test('needs both voters when the leader is a non-voter', () => {
     const verification = new Verification();
     verification.ask(1);
     verification.answer('b', 1);

@@ -1,4 +1,4 @@
-// What several tests of consensus use: a quiet logger, a state machine that keeps what it applied, a transport to nobody.
+// Shared helpers of the Raft tests: a silent logger, a recording state machine and a transport without peers.
 import type { Logger } from '../../../src/interfaces/index.ts';
 import type { LogEntry, RaftTransport, StateMachine } from '../../../src/raft/index.ts';
 
@@ -11,7 +11,7 @@ export const quiet: Logger = {
   named: () => quiet,
 };
 
-/** Keeps every command's text; its snapshot is the list of them. */
+/** Records the text of every command. Its snapshot is the JSON list of them. */
 export class ListMachine implements StateMachine {
   applied: string[] = [];
 
@@ -35,7 +35,7 @@ export class ListMachine implements StateMachine {
 }
 
 export const nobody: RaftTransport = {
-  call: () => Promise.reject(new Error('nobody is there')),
+  call: () => Promise.reject(new Error('no peers')),
   serve: () => {},
   close: async () => {},
 };

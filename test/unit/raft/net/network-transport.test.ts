@@ -85,7 +85,7 @@ async function* inPieces(bytes: Uint8Array, size: number): AsyncGenerator<Uint8A
 
 type Handler = (request: RaftRequest, body: SnapshotBody | undefined) => Promise<RaftAnswer>;
 
-/** A transport that dials another one in memory; bytes cross in pieces of `pieceBytes`. */
+/** Connects two transports in memory. Data is delivered in chunks of `chunkBytes`. */
 function connected(handler: Handler, pieceBytes = 7) {
   const clock = new VirtualClock();
   const server = new NetworkTransport({ clock, logger: quiet, dial: () => Promise.reject(new Error('no')) });
@@ -101,7 +101,7 @@ function connected(handler: Handler, pieceBytes = 7) {
       return a;
     },
   });
-  /** Lets bytes and promises run until nothing moves. */
+  /** Delivers data and runs promises until both transports are idle. */
   const settle = async (): Promise<void> => {
     for (let still = 0; still < 20;) {
       await new Promise(setImmediate);
@@ -113,7 +113,7 @@ function connected(handler: Handler, pieceBytes = 7) {
 }
 
 describe('requests', () => {
-  test('are served without waiting for each other, and answered in their order', async () => {
+  test('are handled concurrently and their responses are sent in order', async () => {
     const waiting: ((answer: RaftAnswer) => void)[] = [];
     const { client, dialled, settle } = connected(() => new Promise((resolve) => waiting.push(resolve)));
     const answers = [0, 1, 2].map((prev) => client.call(peer, append(prev)));
@@ -140,7 +140,7 @@ describe('requests', () => {
     await client.close();
   });
 
-  test('of another protocol version are refused in the words of the peer, and the connection stays', async () => {
+  test("with an unsupported protocol version get hashicorp/raft's error, and the connection stays open", async () => {
     const { client, dialled, settle } = connected(() => Promise.resolve(voted));
     const refused = client.call(peer, vote(4, 1));
     refused.catch(() => {});
@@ -151,7 +151,7 @@ describe('requests', () => {
     expect(dialled).toHaveLength(1);
   });
 
-  test('that are not known there say so', async () => {
+  test('that the peer does not support fail with UnsupportedRequest', async () => {
     const { client, settle } = connected(() => Promise.resolve({ ...voted, error: 'unexpected command' }));
     const refused = client.call(peer, vote(1));
     refused.catch(() => {});
@@ -159,7 +159,7 @@ describe('requests', () => {
     await expect(refused).rejects.toThrow(UnsupportedRequest);
   });
 
-  test('without an answer fail after ten seconds, and the next one dials again', async () => {
+  test('time out after ten seconds, and the next one dials again', async () => {
     const { client, clock, dialled, settle } = connected(() => new Promise(() => {}));
     const lost = client.call(peer, append(0));
     lost.catch(() => {});
@@ -197,10 +197,10 @@ describe('requests', () => {
 
 describe('a connection', () => {
   test.each([
-    ['of an unknown type', '0980'],
-    ['that are no request', '01c3'],
-    ['with a float for a term', '0181a45465726dcb4000000000000000'],
-  ])('is closed without a word after bytes %s', async (_, hex) => {
+    ['an unknown request type', '0980'],
+    ['a malformed request', '01c3'],
+    ['a float as the term', '0181a45465726dcb4000000000000000'],
+  ])('is closed without a response after %s', async (_, hex) => {
     const { server } = connected(() => Promise.resolve(voted));
     const pair = streamPair();
     const { a, b } = pair;
@@ -212,7 +212,7 @@ describe('a connection', () => {
     expect(seen.bytes).toHaveLength(0);
   });
 
-  test('is closed when it is not used for half a minute', async () => {
+  test('is closed after 30 s of inactivity', async () => {
     const { client, clock, dialled, settle } = connected(() => Promise.resolve(appended(1)));
     const call = client.call(peer, append(0));
     await settle();
@@ -227,7 +227,7 @@ describe('a connection', () => {
 describe('a snapshot', () => {
   const state = Buffer.alloc(200_000, 'state ');
 
-  test('arrives whole, over a connection of its own that ends with it', async () => {
+  test('is transferred over a dedicated connection, which is then closed', async () => {
     const got: Uint8Array[] = [];
     const { client, dialled, settle } = connected(async (_, body) => {
       for await (const piece of body!.pieces) got.push(piece);
@@ -240,7 +240,7 @@ describe('a snapshot', () => {
     expect(dialled.map(({ closed }) => closed)).toEqual([true]);
   });
 
-  test('that is refused is read over, so that the next request is found', async () => {
+  test('that is not read is discarded, so that the next request can be parsed', async () => {
     const { server } = connected(() => Promise.resolve(installed));
     const pair = streamPair();
     const { a, b } = pair;
@@ -257,7 +257,7 @@ describe('a snapshot', () => {
     expect(seen.bytes.toString('hex')).toBe(Buffer.concat([one, one]).toString('hex'));
   });
 
-  test('that breaks off is an error where it is read', async () => {
+  test('that is truncated causes an error in its reader', async () => {
     let failure: Error | undefined;
     const { client, dialled, settle } = connected(async (_, body) => {
       try {

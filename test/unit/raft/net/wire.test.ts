@@ -1,4 +1,4 @@
-// The bytes between servers, against what real ones sent (test/fixtures/raft/transport-rpc.json).
+// Compares the Raft wire format with recordings of Consul servers (test/fixtures/raft/transport-rpc.json).
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
@@ -47,14 +47,14 @@ function cut(bytes: Uint8Array): Buffer[] {
 const known = vectors.filter(({ rpc_type }) => rpcOfType(rpc_type) !== undefined);
 const served = known.filter(({ outcome, rpc_type }) => outcome === undefined && rpc_type !== 4);
 
-test('there are requests of every kind, and refused ones', () => {
+test('the recordings cover every request type and include rejected requests', () => {
   expect(new Set(served.map(({ rpc_type }) => rpc_type))).toEqual(new Set([0, 1, 2, 3]));
   expect(known.length).toBeGreaterThan(served.length);
 });
 
 describe('requests', () => {
   test.each(served.filter(({ sender }) => sender === 'real').map((vector) => [vector.name, vector] as const))(
-    'come out byte for byte as they came in: %s',
+    'round-trip byte for byte: %s',
     (_, { request_hex, rpc_type }) => {
       const bytes = hex(request_hex);
       const [type, request] = cut(bytes);
@@ -68,7 +68,7 @@ describe('requests', () => {
 
   const decoded = served.flatMap((vector) => (vector.request ? [[vector.name, vector, vector.request] as const] : []));
 
-  test.each(decoded)('are read as the peer reads them: %s', (_, vector, fields) => {
+  test.each(decoded)('are decoded as Consul decodes them: %s', (_, vector, fields) => {
     const [, request] = cut(hex(vector.request_hex));
     const message = decodeRequest(rpcOfType(vector.rpc_type)!, request!);
     for (const field of ['Term', 'LastLogIndex', 'PrevLogEntry', 'Size', 'Leader', 'Candidate', 'LeadershipTransfer']) {
@@ -79,9 +79,9 @@ describe('requests', () => {
   });
 
   test.each(known.filter(({ outcome }) => outcome !== undefined).map((v) => [v.name, v] as const))(
-    'that the peer cannot read are errors: %s',
+    'that Consul cannot decode are rejected: %s',
     (_, { rpc_type, request_hex }) => {
-      // Pre-vote is ours to answer, although 1.8 does not.
+      // Portolan supports pre-vote, although Consul 1.8 does not.
       if (rpc_type === 4) return;
       const [, request] = cut(hex(request_hex));
       expect(() => decodeRequest(rpcOfType(rpc_type)!, request!)).toThrow();
@@ -89,7 +89,7 @@ describe('requests', () => {
   );
 
   test.each(served.map((vector) => [vector.name, vector] as const))(
-    'are refused for their version or not: %s',
+    'pass or fail the version check as in Consul: %s',
     (_, vector) => {
       const [, request] = cut(hex(vector.request_hex));
       const refusal = versionRefusal(decodeRequest(rpcOfType(vector.rpc_type)!, request!));
@@ -98,7 +98,7 @@ describe('requests', () => {
     },
   );
 
-  test('a snapshot carries its body behind it', () => {
+  test('a snapshot request is followed by its body', () => {
     const vector = vectors.find(({ body_sha256 }) => body_sha256 !== undefined)!;
     const body = hex(vector.request_body_hex!);
     expect(createHash('sha256').update(body).digest('hex')).toBe(vector.body_sha256);
@@ -107,10 +107,10 @@ describe('requests', () => {
   });
 });
 
-describe('answers', () => {
+describe('responses', () => {
   const answered = served.filter(({ reply_hex }) => reply_hex);
 
-  test.each(answered.map((vector) => [vector.name, vector] as const))('come out byte for byte: %s', (_, vector) => {
+  test.each(answered.map((vector) => [vector.name, vector] as const))('round-trip byte for byte: %s', (_, vector) => {
     const rpc = rpcOfType(vector.rpc_type) as RaftRpc;
     const bytes = hex(vector.reply_hex!);
     const [error, value] = cut(bytes);
@@ -141,7 +141,7 @@ describe('configurations', () => {
   const entries = scenarios.flatMap((scenario) => scenario.entries);
 
   test.each(entries.filter(({ log_type }) => log_type === 5).map((entry) => [entry.index, entry] as const))(
-    'entry %i comes out byte for byte',
+    'entry %i round-trips byte for byte',
     (_, { data_hex, payload }) => {
       const configuration = decodeConfiguration(hex(data_hex));
       expect(configuration).toEqual(payload);
@@ -149,7 +149,7 @@ describe('configurations', () => {
     },
   );
 
-  test('those of protocol 2 are addresses of voters', () => {
+  test('of protocol 2 are lists of voter addresses', () => {
     const old = entries.filter(({ log_type }) => log_type === 3);
     expect(old.length).toBeGreaterThan(0);
     for (const { index, data_hex, payload } of old) {
@@ -159,7 +159,7 @@ describe('configurations', () => {
   });
 });
 
-test('an entry in the store of the peer', () => {
+test("a log entry is encoded as in Consul's log store", () => {
   const { stable_store } = fixture('hashes-and-times') as {
     stable_store: readonly { readonly bucket: string; readonly value_hex: string }[];
   };

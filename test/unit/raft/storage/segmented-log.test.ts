@@ -1,4 +1,4 @@
-// The log on both disks, what a crash leaves of it, and what a flipped bit does.
+// Tests the segmented log on a real and a simulated disk, including crashes and bit flips.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { command, quiet } from '../support.ts';
 
-/** Size of the record that closing leaves at the end. */
+/** The size of the marker record that `close` writes. */
 const markBytes = 42;
 
 const temporary: string[] = [];
@@ -49,7 +49,7 @@ async function all(log: SegmentedLog): Promise<LogEntry[]> {
 const texts = (found: readonly LogEntry[]): string[] =>
   found.map(({ Index, Term, Data }) => `${Index}/${Term} ${Buffer.from(Data!).toString()}`);
 
-test('keeps few megabytes of recent entries in memory, and reads what is older from the disk', async () => {
+test('caches a few megabytes of recent entries and reads older ones from disk', async () => {
   const disk = realDisk();
   const log = await SegmentedLog.open({ disk, directory: 'log', logger: quiet });
   const large = 'x'.repeat(1024 * 1024);
@@ -67,7 +67,7 @@ test('keeps few megabytes of recent entries in memory, and reads what is older f
   await log.close();
 });
 
-test('keeps few hundred short entries in memory, however little they take', async () => {
+test('caches at most a few hundred entries, however small they are', async () => {
   const disk = realDisk();
   const log = await SegmentedLog.open({ disk, directory: 'log', logger: quiet });
   for (let index = 1; index <= 1_000; index += 100) await log.append(entries(index, index + 99));
@@ -83,13 +83,13 @@ describe.each([
   ['a real disk', realDisk],
   ['a simulated disk', () => faultyDisk().mount()],
 ])('on %s', (_, makeDisk) => {
-  test('is empty at first', async () => {
+  test('a new log is empty', async () => {
     const log = await open(makeDisk());
     expect([log.firstIndex, log.lastIndex]).toEqual([0, 0]);
     await log.close();
   });
 
-  test('what was appended is read, before and after a restart, over many segments', async () => {
+  test('entries across many segments can be read before and after a restart', async () => {
     const disk = makeDisk();
     const log = await open(disk);
     const written = entries(1, 100);
@@ -109,7 +109,7 @@ describe.each([
     await third.close();
   });
 
-  test('keeps null apart from empty, extensions, and every type', async () => {
+  test('null data, empty data, extensions and types are preserved', async () => {
     const disk = makeDisk();
     const log = await open(disk);
     const written: LogEntry[] = [
@@ -129,7 +129,7 @@ describe.each([
     await again.close();
   });
 
-  test('can be cut anywhere and goes on from there', async () => {
+  test('the log can be truncated at any index and appended to', async () => {
     for (const from of [1, 2, 9, 40, 60]) {
       const disk = makeDisk();
       const log = await open(disk);
@@ -146,10 +146,10 @@ describe.each([
     }
   });
 
-  test('loses whole segments by compaction, and says so to whoever asks for them', async () => {
+  test('compaction deletes whole segments, and reading them throws LogCompactedError', async () => {
     const disk = makeDisk();
     const log = await open(disk);
-    // Each in a write of its own: a segment ends between two writes.
+    // Append one entry per write, because segments rotate only between writes.
     for (const entry of entries(1, 60)) await log.append([entry]);
     await log.compactThrough(40);
     expect(log.firstIndex).toBeGreaterThan(1);
@@ -162,7 +162,7 @@ describe.each([
     await again.close();
   });
 
-  test('starts anew at any index', async () => {
+  test('the log can be reset to any index', async () => {
     const disk = makeDisk();
     const log = await open(disk);
     await log.append(entries(1, 30));
@@ -176,7 +176,7 @@ describe.each([
   });
 });
 
-test('everything appended while the disk works goes into one write', async () => {
+test('appends made during a write are batched into the next write', async () => {
   const disk = faultyDisk().mount();
   let writes = 0;
   const counted: Disk = {
@@ -198,11 +198,11 @@ test('everything appended while the disk works goes into one write', async () =>
   expect(writes).toBe(2);
 });
 
-describe('room at the end of the file', () => {
+describe('preallocated space', () => {
   const sizeOf = async (disk: Disk): Promise<number> =>
     (await disk.open(`log/${(await disk.list('log')).at(-1)}`, { create: false })).size();
 
-  test('takes the next writes, and is given back at the end', async () => {
+  test('is used by later writes and released on close', async () => {
     const disk = faultyDisk().mount();
     const log = await open(disk, 1 << 20);
     await log.append(entries(1, 1));
@@ -213,7 +213,7 @@ describe('room at the end of the file', () => {
     expect(await sizeOf(disk)).toBe(16 + 9 * 56 + markBytes);
   });
 
-  test('is no unfinished write after a crash, and holds nothing of what was cut off', async () => {
+  test('is not reported as a torn write after a crash and contains no truncated entries', async () => {
     const faulty = faultyDisk();
     const log = await open(faulty.mount(), 1 << 20);
     await log.append(entries(1, 9));
@@ -226,7 +226,7 @@ describe('room at the end of the file', () => {
     expect(warn).not.toHaveBeenCalled();
   });
 
-  test('hides no entries that have become zeros', async () => {
+  test('does not mask entries that were overwritten with zeros', async () => {
     const faulty = faultyDisk();
     const log = await open(faulty.mount());
     for (const entry of entries(1, 20)) await log.append([entry]);
@@ -238,7 +238,7 @@ describe('room at the end of the file', () => {
 });
 
 describe('after a crash', () => {
-  test('what was acknowledged is there, what follows is whole or gone, whatever was torn', async () => {
+  test('acknowledged entries survive, and later entries are either complete or absent', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.integer({ min: 0, max: 1e6 }),
@@ -268,7 +268,7 @@ describe('after a crash', () => {
     );
   });
 
-  test('a torn end is cut off, and the log goes on', async () => {
+  test('a torn tail is truncated and appending continues', async () => {
     const faulty = faultyDisk();
     const log = await open(faulty.mount(), 1 << 20);
     await log.append(entries(1, 5));
@@ -282,7 +282,7 @@ describe('after a crash', () => {
     expect((await open(faulty.mount(), 1 << 20)).lastIndex).toBe(7);
   });
 
-  test('a segment that was being made is made again', async () => {
+  test('a partially created segment is recreated', async () => {
     const faulty = faultyDisk();
     const log = await open(faulty.mount());
     for (const entry of entries(1, 20)) await log.append([entry]);
@@ -300,8 +300,8 @@ describe('after a crash', () => {
   });
 });
 
-describe('a flipped bit', () => {
-  test('anywhere in what was acknowledged is named by file and entry, and never served', async () => {
+describe('corruption', () => {
+  test('anywhere in acknowledged data is detected and never served', async () => {
     const random = new SeededRandom(3);
     for (let round = 0; round < 200; round++) {
       const faulty = faultyDisk(round);
@@ -315,13 +315,13 @@ describe('a flipped bit', () => {
       const offset = random.integer(size);
       faulty.flipBit(path, offset, random.integer(8));
       const opening = open(disk).then((found) => all(found).then(texts));
-      // The mark at the very end says only that all before it is whole: without it nothing is lost.
+      // The final marker holds no entry, so damage to it loses nothing.
       if (path === paths.at(-1) && offset >= size - markBytes) expect(await opening).toEqual(texts(entries(1, 30)));
       else await expect(opening).rejects.toThrow(LogCorruptionError);
     }
   });
 
-  test('is named', async () => {
+  test('is reported with the entry, file and offset', async () => {
     const faulty = faultyDisk();
     const log = await open(faulty.mount(), 1 << 20);
     for (const entry of entries(1, 9)) await log.append([entry]);
@@ -331,7 +331,7 @@ describe('a flipped bit', () => {
     );
   });
 
-  test('in a running server is found when the entry is read from the disk', async () => {
+  test('in a running server is detected when the entry is read from disk', async () => {
     const faulty = faultyDisk();
     const log = await open(faulty.mount());
     for (const entry of entries(1, 200)) await log.append([entry]);
@@ -339,7 +339,7 @@ describe('a flipped bit', () => {
     await expect(log.read(1, 1, 1000)).rejects.toThrow(LogCorruptionError);
   });
 
-  test('cannot hide as a missing segment', async () => {
+  test('by a missing segment is detected', async () => {
     const faulty = faultyDisk();
     const log = await open(faulty.mount());
     for (const entry of entries(1, 60)) await log.append([entry]);
@@ -349,7 +349,7 @@ describe('a flipped bit', () => {
   });
 });
 
-test('a disk that fails stops the log: nothing more is promised', async () => {
+test('after a disk failure, all later appends are rejected', async () => {
   const disk = faultyDisk().mount();
   let full = false;
   const log = await open({

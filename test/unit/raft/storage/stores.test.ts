@@ -1,4 +1,4 @@
-// Term and vote, snapshots, archives and peers.json.
+// Tests the stable store, the snapshot store, snapshot archives and peers.json.
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
@@ -53,7 +53,7 @@ describe('checksums', () => {
     expect(crc32c(Buffer.from('xx123456789'), 2)).toBe(0xe3069283);
   });
 
-  test('CRC-64/XZ of known bytes, in one piece or several', () => {
+  test('CRC-64/XZ of known bytes, in one chunk or several', () => {
     const whole = new Crc64();
     whole.update(Buffer.from('123456789'));
     expect(Buffer.from(whole.digest()).toString('hex')).toBe('995dc9bbdf1939fa');
@@ -62,7 +62,7 @@ describe('checksums', () => {
     expect(parts.digest()).toEqual(whole.digest());
   });
 
-  test('CRC-64 of a state of the peer', () => {
+  test('CRC-64 of a state recorded from Consul', () => {
     const crc = new Crc64();
     crc.update(state);
     expect(Buffer.from(crc.digest()).toString('base64')).toBe(archive.on_disk[0]!.crc64_computed_base64);
@@ -70,7 +70,7 @@ describe('checksums', () => {
 });
 
 describe('term and vote', () => {
-  test('are nothing at first, and what was written later', async () => {
+  test('are initially empty and persist once written', async () => {
     const disk = faulty();
     const store = await FileStableStore.open(disk.mount(), 'raft', 'vote');
     expect(await store.read()).toEqual({ currentTerm: 0, votedTerm: 0, votedFor: '' });
@@ -85,7 +85,7 @@ describe('term and vote', () => {
     expect(await again.read()).toEqual(states[2]);
   });
 
-  test('survive a crash at any moment: old or new, never less than acknowledged', async () => {
+  test('are at least as new as the last acknowledged write after any crash', async () => {
     for (let seed = 0; seed < 200; seed++) {
       const time = new VirtualClock();
       const disk = new FaultyDisk({ clock: time, random: new SeededRandom(seed), latencyMs: 4 });
@@ -106,7 +106,7 @@ describe('term and vote', () => {
     }
   });
 
-  test('survive a flipped bit in either copy; in both it is refused', async () => {
+  test('survive a flipped bit in either copy, and damage to both is an error', async () => {
     const disk = faulty();
     const store = await FileStableStore.open(disk.mount(), 'raft', 'vote');
     const newest = { currentTerm: 2, votedTerm: 2, votedFor: 'b' };
@@ -153,7 +153,7 @@ describe('snapshots on the disk', () => {
     });
   });
 
-  test('that are not finished do not exist, and their remains go', async () => {
+  test('that are unfinished are not listed and are cleaned up', async () => {
     const disk = faulty();
     const store = await open(disk);
     const sink = await store.create({ index: 5, term: 1, configuration, configurationIndex: 1 });
@@ -165,7 +165,7 @@ describe('snapshots on the disk', () => {
     expect(disk.files()).toEqual([]);
   });
 
-  test('with a flipped bit end in an error, not in a state', async () => {
+  test('with a flipped bit fail the checksum', async () => {
     const disk = faulty();
     const store = await open(disk);
     const meta = await write(store, 10, 'the state');
@@ -173,7 +173,7 @@ describe('snapshots on the disk', () => {
     await expect(gather(store.read(meta))).rejects.toThrow('is damaged: its CRC-64 is');
   });
 
-  test('have a meta.json as the peer writes it', () => {
+  test('use the same meta.json format as Consul', () => {
     const text = archive.on_disk[0]!.meta_json;
     expect(`${JSON.stringify(parseSnapshotMeta(text))}\n`).toBe(text);
     expect(() =>
@@ -187,13 +187,13 @@ describe('snapshots on the disk', () => {
 describe('archives', () => {
   const meta = parseSnapshotMeta(archive.members[0]!.text!);
 
-  test('of the peer are read', async () => {
+  test('written by Consul can be read', async () => {
     const content = await readArchive(pieces(tar.subarray(0, 700), tar.subarray(700)));
     expect(content.meta).toEqual(meta);
     expect(Buffer.concat(content.state).equals(state)).toBe(true);
   });
 
-  test('of ours have the same members with the same bytes', async () => {
+  test("written by Portolan have the same members and contents as Consul's", async () => {
     const withCrc = parseSnapshotMeta(archive.on_disk[0]!.meta_json);
     const written = await gather(writeArchive(withCrc, pieces(state.subarray(0, 9), state.subarray(9)), 0));
     const content = await readArchive(pieces(written));
@@ -204,7 +204,7 @@ describe('archives', () => {
     expect(written.includes(sums)).toBe(true);
   });
 
-  test('with a flipped bit, without an end or with other members are refused', async () => {
+  test('that are corrupt, truncated or have unexpected members are rejected', async () => {
     const flipped = Buffer.from(tar);
     flipped[flipped.indexOf(state.subarray(0, 64)) + 20]! ^= 1;
     await expect(readArchive(pieces(flipped))).rejects.toThrow('hash check failed for "state.bin"');
@@ -215,7 +215,7 @@ describe('archives', () => {
     await expect(readArchive(pieces(Buffer.alloc(1024)))).rejects.toThrow('file missing for "meta.json"');
   });
 
-  test('need as much state as their meta.json says', async () => {
+  test('require a state of the size in meta.json', async () => {
     await expect(gather(writeArchive(meta, pieces(Buffer.from('short')), 0))).rejects.toThrow('has 5 bytes');
   });
 });
@@ -223,7 +223,7 @@ describe('archives', () => {
 describe('peers.json', () => {
   const good = '[{"id":"a","address":"10.0.0.1:8300"},{"id":"b","address":"10.0.0.2:8300","non_voter":true}]';
 
-  test('names servers by id, or by address alone as protocol 2 does', () => {
+  test('lists servers by ID, or only by address as in protocol 2', () => {
     expect(parsePeers(good).Servers).toEqual([
       { Suffrage: 0, ID: 'a', Address: '10.0.0.1:8300' },
       { Suffrage: 1, ID: 'b', Address: '10.0.0.2:8300' },
@@ -240,11 +240,11 @@ describe('peers.json', () => {
     ['[]', 'at least one voter'],
     ['[{"id":"a","address":"x:1","non_voter":true}]', 'at least one voter'],
     ['["x:1","x:1"]', 'duplicate'],
-  ])('%s is refused', (text, message) => {
+  ])('with the content %s is rejected', (text, message) => {
     expect(() => parsePeers(text)).toThrow(message);
   });
 
-  test('does not count at the very first start', async () => {
+  test('is ignored on the first start', async () => {
     const disk = faulty().mount();
     const write = async (name: string, text: string): Promise<void> => {
       const file = await disk.open(`raft/${name}`, { create: true });
@@ -257,7 +257,7 @@ describe('peers.json', () => {
     expect(await readPeersFile(disk, 'raft')).toEqual(parsePeers(good));
   });
 
-  test('makes everything in the log come true, under the new list of servers', async () => {
+  test('recovery applies all log entries and installs the new configuration', async () => {
     const disk = faulty().mount();
     await readPeersFile(disk, 'raft');
     const stores = async () => ({
