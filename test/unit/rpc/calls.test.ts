@@ -1,4 +1,4 @@
-// Our client and our server over a wire in memory: what each says is held against recorded bytes.
+// Tests the RPC client and server over in-memory connections, and compares their output with recorded bytes.
 import { readFileSync } from 'node:fs';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -32,7 +32,7 @@ const shapes = {
 } as const;
 const server: RpcServerAddress = { name: 's1', datacenter: 'dc1', address: '127.0.0.2', port: 8300 };
 
-/** A server behind a first byte, and a client with a pool, on virtual time. */
+/** Sets up a server behind an acceptor and a pooled client, on virtual time. */
 function world(options: { readonly handler?: RpcHandler; readonly refuse?: () => boolean } = {}) {
   const clock = new VirtualClock();
   const calls: string[] = [];
@@ -71,7 +71,7 @@ function world(options: { readonly handler?: RpcHandler; readonly refuse?: () =>
   };
   const pool = new RpcPool({ clock, dial });
   const client = createRpcClient({ pool, shapes, clock });
-  /** Lets bytes cross and promises run until both have nothing to do. */
+  /** Delivers data and runs promises until both sides are idle. */
   const settle = async (pieceBytes?: number): Promise<void> => {
     for (let turn = 0; turn < 6; turn++) {
       await clock.advance(0);
@@ -82,7 +82,7 @@ function world(options: { readonly handler?: RpcHandler; readonly refuse?: () =>
   return { clock, pool, client, acceptor, connections, calls, waiting, settle };
 }
 
-/** A peer that says `answer` to the first thing it hears. */
+/** Makes the peer send the given bytes in response to the first data that it receives. */
 function answerWith(stream: Stream, answer: Uint8Array): void {
   let asked = false;
   const onData = (): void => {
@@ -92,7 +92,7 @@ function answerWith(stream: Stream, answer: Uint8Array): void {
   stream.subscribe({ onData, onEnd: () => {}, onDrain: () => {}, onClose: () => {} });
 }
 
-/** What became of a promise, without waiting for it. */
+/** Records the outcome of a promise without awaiting it. */
 function outcome<T>(promise: Promise<T>) {
   const seen: { value?: T; error?: Error } = {};
   promise.then(
@@ -103,7 +103,7 @@ function outcome<T>(promise: Promise<T>) {
 }
 
 describe('a call', () => {
-  test('is answered', async () => {
+  test('returns the response', async () => {
     const { client, settle } = world();
     const leader = outcome(client.call(server, 'Status.Leader', { Datacenter: 'dc1' }));
     await settle(1);
@@ -114,14 +114,14 @@ describe('a call', () => {
     [new Error('x', { cause: new RpcError('connect', 'refused') }), 'connect'],
     [new RpcError('server', 'passed on', { behind: 'away' }), 'away'],
     [new Error('Permission denied'), undefined],
-  ])('tells how another call ended that the server needed: %s', async (error, behind) => {
+  ])('reports the error kind of a forwarded call: %s', async (error, behind) => {
     const { client, settle } = world({ handler: () => Promise.reject(error) });
     const failed = outcome(client.call(server, 'Status.Leader', { Datacenter: 'dc1' }));
     await settle();
     expect(failed.error).toMatchObject({ kind: 'server', behind });
   });
 
-  test("ends with the server's error, and the next one takes another stream", async () => {
+  test("fails with the server's error, and the next call reuses the connection", async () => {
     const { client, settle, connections } = world();
     const failed = outcome(client.call(server, 'Test.Wait', { Key: 'fail' }));
     await settle();
@@ -132,7 +132,7 @@ describe('a call', () => {
     expect(connections).toHaveLength(1);
   });
 
-  test('shares the connection with the others, and the opening of it', async () => {
+  test('shares one connection with concurrent calls', async () => {
     const { client, settle, connections, waiting } = world();
     const all = ['a', 'b', 'c'].map((Key) => outcome(client.call(server, 'Test.Wait', { Key })));
     await settle();
@@ -142,7 +142,7 @@ describe('a call', () => {
     expect(all).toEqual([{ value: ['a'] }, { value: ['b'] }, { value: ['c'] }]);
   });
 
-  test('keeps its stream for the next call', async () => {
+  test('reuses the connection of earlier calls', async () => {
     const { client, settle, connections } = world();
     const seen = connections;
     for (let i = 0; i < 3; i++) {
@@ -153,7 +153,7 @@ describe('a call', () => {
     expect(seen).toHaveLength(1);
   });
 
-  test('that nobody answers ends in time, and its stream with it', async () => {
+  test('without a response times out and closes its stream', async () => {
     const { client, settle, clock, waiting } = world();
     const call = outcome(client.call(server, 'Test.Wait', { Key: 'x' }));
     await settle();
@@ -165,7 +165,7 @@ describe('a call', () => {
     expect(waiting.get('x')!.signal.aborted).toBe(true);
   });
 
-  test('may block as long as it asks for', () => {
+  test('has a timeout that includes its blocking wait time', () => {
     expect(callTimeoutMs({ MinQueryIndex: 0, MaxQueryTime: 10e9 })).toBe(60_000);
     expect(callTimeoutMs({ MinQueryIndex: 1, MaxQueryTime: 160e9 })).toBe(170_000 + 60_000);
     expect(callTimeoutMs({ MinQueryIndex: 1 })).toBe(318_750 + 60_000);
@@ -173,7 +173,7 @@ describe('a call', () => {
     expect(callTimeoutMs(undefined)).toBe(60_000);
   });
 
-  test('that is given up aborts the work of the server', async () => {
+  test("that is aborted also aborts the server's handler", async () => {
     const { client, settle, waiting, clock } = world();
     const abort = new AbortController();
     const call = outcome(client.call(server, 'Test.Wait', { Key: 'x' }, { signal: abort.signal }));
@@ -188,7 +188,7 @@ describe('a call', () => {
     await clock.advance(0);
   });
 
-  test('fails at once when the connection ends, and the next one dials again', async () => {
+  test('fails immediately when the connection closes, and the next one dials again', async () => {
     const { client, settle, connections } = world();
     const call = outcome(client.call(server, 'Test.Wait', { Key: 'x' }));
     await settle();
@@ -201,7 +201,7 @@ describe('a call', () => {
     expect(connections).toHaveLength(2);
   });
 
-  test('says that nobody listens, to everybody who waited for the connection', async () => {
+  test('fails with a connect error, as do all calls that waited for the same dial', async () => {
     let refusing = true;
     const { client, settle, pool } = world({ refuse: () => refusing });
     const calls = [1, 2].map(() => outcome(client.call(server, 'Status.Ping', {})));
@@ -219,7 +219,7 @@ describe('a call', () => {
     expect(next.value).toEqual({});
   });
 
-  test('refuses an answer that is nonsense', async () => {
+  test('fails on a malformed response', async () => {
     const clock = new VirtualClock();
     const { a, b, settle } = streamPair();
     const peer = new YamuxSession(b, {
@@ -240,7 +240,7 @@ describe('a call', () => {
 });
 
 describe('the pool', () => {
-  test('closes a connection that nobody used for 127 s, and leaves no timer', async () => {
+  test('closes a connection after 127 s of inactivity and leaves no timer', async () => {
     const { client, settle, pool, clock, connections } = world();
     const call = outcome(client.call(server, 'Status.Ping', {}));
     await settle();
@@ -257,7 +257,7 @@ describe('the pool', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('keeps no more idle streams than it should', async () => {
+  test('serves more concurrent calls than its idle stream limit on one connection', async () => {
     const { client, settle, waiting, connections } = world();
     const all = Array.from({ length: 40 }, (_, at) => outcome(client.call(server, 'Test.Wait', { Key: `${at}` })));
     await settle();
@@ -267,7 +267,7 @@ describe('the pool', () => {
     expect(connections).toHaveLength(1);
   });
 
-  test('opens no more streams than a server takes before it has answered for them; the calls beyond wait', async () => {
+  test('queues calls while the limit of unacknowledged streams is reached', async () => {
     const clock = new VirtualClock();
     const wires = [streamPair(), streamPair()];
     const taken = wires.map((): Stream[] => []);
@@ -292,7 +292,7 @@ describe('the pool', () => {
     peer.close();
     wires[0]!.settle();
     await clock.advance(0);
-    // Nothing was sent for the last ones.
+    // The last calls were still queued, so they move to a new connection instead of failing.
     expect(later.filter(({ error }) => error !== undefined)).toHaveLength(256);
     accept(1);
     wires[1]!.settle();
@@ -303,7 +303,7 @@ describe('the pool', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('ends every call when it closes', async () => {
+  test('fails all calls when it closes', async () => {
     const { client, settle, pool, clock } = world();
     const call = outcome(client.call(server, 'Test.Wait', { Key: 'x' }));
     await settle();
@@ -316,7 +316,7 @@ describe('the pool', () => {
   });
 });
 
-test('a call is tried again where that helps and does no harm', () => {
+test('a call is retried only if that is safe and may succeed', () => {
   const lost = new RpcError('lost', 'EOF');
   const refused = new RpcError('connect', 'connection refused');
   const leaderless = new RpcError('server', 'No cluster leader');
@@ -338,7 +338,7 @@ interface Recorded {
   readonly response_body_hex: string;
 }
 
-/** A server on a stream that is written to directly. */
+/** Sets up a server on a raw stream, without an acceptor or yamux. */
 function bare(handler: RpcHandler = async () => ({})) {
   const wire = streamPair();
   createRpcServer({ shapes, handler, logger: silentLogger, clock: new VirtualClock() }).serve(wire.b);
@@ -357,7 +357,7 @@ const pingRequest = '82a353657101ad536572766963654d6574686f64ab5374617475732e506
 const pingReply = '83a54572726f72a0a353657101ad536572766963654d6574686f64ab5374617475732e50696e6780';
 
 describe('the server', () => {
-  test('answers as the real one, byte for byte', async () => {
+  test('responds with the same bytes as Consul', async () => {
     const { vectors } = JSON.parse(readFileSync('test/fixtures/rpc/status.json', 'utf8')) as {
       readonly vectors: readonly Recorded[];
     };
@@ -371,7 +371,7 @@ describe('the server', () => {
     }
   });
 
-  test('answers one after another, in the order asked', async () => {
+  test('handles pipelined requests sequentially and in order', async () => {
     const answers: (() => void)[] = [];
     const { a, seen, settle } = bare(() => new Promise((resolve) => answers.push(() => resolve({}))));
     a.write(Buffer.from(pingRequest + pingRequest, 'hex'));
@@ -395,7 +395,7 @@ describe('the server', () => {
     ['Nope.Ping', "rpc: can't find service Nope.Ping"],
     ['Nope', 'rpc: service/method request ill-formed: Nope'],
     ['Status.constructor', "rpc: can't find method Status.constructor"],
-  ])('says what %s is, and ends the stream', async (method, text) => {
+  ])('rejects the unknown method %s and ends the stream', async (method, text) => {
     const { a, seen, settle } = bare();
     const head = Buffer.concat([
       Buffer.from('82a353657101ad536572766963654d6574686f64', 'hex'),
@@ -409,7 +409,7 @@ describe('the server', () => {
     expect(seen.ended).toBe(true);
   });
 
-  test('goes on after an error of the call', async () => {
+  test('keeps the stream open after a handler error', async () => {
     let count = 0;
     const { a, seen, settle } = bare(async () => {
       if (count++ === 0) throw new Error('');
@@ -422,7 +422,7 @@ describe('the server', () => {
     expect(seen.ended).toBe(false);
   });
 
-  test('refuses a body of the wrong form', async () => {
+  test('rejects a malformed request body', async () => {
     const { a, seen, settle } = bare();
     a.write(Buffer.from(pingRequest.slice(0, -2) + 'a178', 'hex'));
     await settle();
@@ -433,7 +433,7 @@ describe('the server', () => {
   });
 
   test.each([['06'], ['16030100'], ['c1'], ['81a353657101'.replace('01', 'a178')]])(
-    'closes a stream that does not begin with a head: %s',
+    'closes a stream that does not start with a valid header: %s',
     async (hex) => {
       const { a, seen, settle } = bare();
       a.write(Buffer.from(hex, 'hex'));
@@ -446,7 +446,7 @@ describe('the server', () => {
 
 const runs = Number(process.env['PORTOLAN_FUZZ'] ?? 150);
 
-test('a server survives whatever comes on a connection, and the next client is served', async () => {
+test('a server survives corrupted input and serves the next client', async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.constantFrom('00', '04'),
@@ -476,7 +476,7 @@ test('a server survives whatever comes on a connection, and the next client is s
   );
 });
 
-test('a client survives whatever a server answers, and each call ends', async () => {
+test('a client survives corrupted responses, and every call terminates', async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.tuple(fc.nat(60), fc.nat(255)), { maxLength: 4 }),
@@ -507,7 +507,7 @@ test('a client survives whatever a server answers, and each call ends', async ()
   );
 });
 
-describe('the first byte', () => {
+describe('the acceptor', () => {
   function door(options: Partial<Pick<RpcAcceptorOptions, 'verifyIncoming' | 'connectionsPerClientMax' | 'tls'>> = {}) {
     const clock = new VirtualClock();
     const { logger, lines } = recordingLogger();
@@ -539,7 +539,7 @@ describe('the first byte', () => {
     ['00', 'rpc'],
     ['01', 'raft'],
     ['05', 'snapshot'],
-  ])('%s is %s, and what follows is not lost', async (byte, kind) => {
+  ])('dispatches selector %s to %s without losing the following bytes', async (byte, kind) => {
     const { open, taken } = door();
     const { settle, a } = await open(`${byte}aabb`, 'cc');
     expect(taken.map((each) => each.kind)).toEqual([kind]);
@@ -552,29 +552,35 @@ describe('the first byte', () => {
     expect(seen.ended).toBe(true);
   });
 
-  test.each(['02', '03', '06', '07', '08', '09', '16', '63', 'ff'])('%s is closed at once', async (byte) => {
-    const { open, taken, acceptor, clock } = door();
-    const { seen } = await open(byte);
-    expect(seen.closed).toBeDefined();
-    expect(taken).toEqual([]);
-    expect(acceptor.connectionCount).toBe(0);
-    expect(clock.pendingTimers).toBe(0);
-  });
+  test.each(['02', '03', '06', '07', '08', '09', '16', '63', 'ff'])(
+    'closes a connection with selector %s immediately',
+    async (byte) => {
+      const { open, taken, acceptor, clock } = door();
+      const { seen } = await open(byte);
+      expect(seen.closed).toBeDefined();
+      expect(taken).toEqual([]);
+      expect(acceptor.connectionCount).toBe(0);
+      expect(clock.pendingTimers).toBe(0);
+    },
+  );
 
-  test.each([false, true])('of gRPC: the log says once what to set, with TLS demanded: %s', async (verifyIncoming) => {
-    const { open, lines } = door({ verifyIncoming });
-    // What HTTP/2 begins with follows.
-    const { seen, b } = await open('08', Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n').toString('hex'));
-    await open('08');
-    expect(seen.closed).toBeDefined();
-    const told = lines.filter((line) => line.startsWith('WARN'));
-    expect(told).toHaveLength(1);
-    expect(told[0]).toContain(`from=${b.remote.address}`);
-    expect(told[0]).toContain('use_streaming_backend = false');
-  });
+  test.each([false, true])(
+    'warns once about gRPC and names the setting to change (verify_incoming: %s)',
+    async (verifyIncoming) => {
+      const { open, lines } = door({ verifyIncoming });
+      // The HTTP/2 connection preface follows the selector.
+      const { seen, b } = await open('08', Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n').toString('hex'));
+      await open('08');
+      expect(seen.closed).toBeDefined();
+      const told = lines.filter((line) => line.startsWith('WARN'));
+      expect(told).toHaveLength(1);
+      expect(told[0]).toContain(`from=${b.remote.address}`);
+      expect(told[0]).toContain('use_streaming_backend = false');
+    },
+  );
 
-  test.each(['08', '0308'])('of gRPC is not taken for TLS, and is known inside it: %s', async (bytes) => {
-    // TLS that changes nothing.
+  test.each(['08', '0308'])('recognizes the gRPC selector both outside and inside TLS: %s', async (bytes) => {
+    // A pass-through stand-in for TLS.
     const tls: TlsServer = {
       mutual: true,
       accept: async (stream) => Object.assign(stream, { alpn: null, peerChain: () => [] }),
@@ -584,13 +590,13 @@ describe('the first byte', () => {
     expect(lines.join()).toContain('use_streaming_backend = false');
   });
 
-  test('in plain counts for nothing when TLS is demanded', async () => {
+  test('rejects plaintext when verify_incoming is set', async () => {
     const { open, lines } = door({ verifyIncoming: true });
     expect((await open('04')).seen.closed).toBeDefined();
     expect(lines.join()).toContain('verify_incoming');
   });
 
-  test('has 5 s to come', async () => {
+  test('closes a connection that sends no selector within 5 s', async () => {
     const { open, clock, acceptor } = door();
     const { seen, settle } = await open();
     await clock.advance(4_999);
@@ -602,7 +608,7 @@ describe('the first byte', () => {
     expect(acceptor.connectionCount).toBe(0);
   });
 
-  test('does not come from the 101st connection of one address', async () => {
+  test('rejects the 101st connection from one address', async () => {
     const { open, acceptor } = door();
     const first = await open('00');
     for (let i = 1; i < 100; i++) await open('00');
@@ -612,7 +618,7 @@ describe('the first byte', () => {
     expect((await open('00')).seen.closed).toBeUndefined();
   });
 
-  test('comes no more once the server stops', async () => {
+  test('closes open and new connections after it stops', async () => {
     const { open, acceptor } = door();
     const { seen, settle } = await open('00');
     acceptor.close();

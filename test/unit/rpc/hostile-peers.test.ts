@@ -1,4 +1,4 @@
-// What one peer can make the other keep, on port 8300: the limits, and that they are of that peer alone.
+// Tests the limits on the memory that one RPC peer can make the other use, and that other peers are unaffected.
 import { describe, expect, test } from 'vitest';
 import { encodeShape, shapes as forms } from '../../../src/codec/index.ts';
 import {
@@ -20,7 +20,7 @@ const shapes = {
 const MiB = 1024 * 1024;
 const requestHead = encodeShape(struct({ ServiceMethod: str }), { ServiceMethod: 'Test.Ask' });
 
-/** The begin of `{Data: …}` with so many bytes to come. */
+/** Returns the start of a `{Data: …}` map that announces `length` bytes. */
 function begun(length: number): Buffer {
   const head = Buffer.from('81a444617461db00000000', 'hex');
   head.writeUInt32BE(length, 7);
@@ -39,12 +39,12 @@ function connectionFrom(address: string) {
   return { near, far };
 }
 
-/** Lets everything cross. */
+/** Delivers all pending data. */
 function cross(...streams: readonly MemoryStream[]): void {
   while (streams.flatMap((one) => [one.step(), one.peer.step()]).includes(true));
 }
 
-/** A server of Test.Ask, and streams to it. */
+/** Sets up a server for Test.Ask and a function that opens streams to it. */
 function asked(handler: () => Promise<unknown> = () => Promise.resolve({ Data: null })) {
   const { logger, lines } = recordingLogger();
   const clock = new VirtualClock();
@@ -87,7 +87,7 @@ describe('a server', () => {
     expect(near.peer.closed).toBe(true);
   });
 
-  test('does not keep the beginnings of requests without end, and serves others meanwhile', () => {
+  test('limits the partial requests of one client and keeps serving others', () => {
     const { from, lines } = asked();
     const piece = Buffer.alloc(60 * MiB);
     const hostile = Array.from({ length: 5 }, () => from('10.6.6.6'));
@@ -103,7 +103,7 @@ describe('a server', () => {
     other.near.write(requestHead);
     other.near.write(Buffer.from('80', 'hex'));
     cross(other.near);
-    // What the first ones held is free again when they are gone.
+    // Closing the streams releases their share of the budget.
     for (const { near } of hostile) near.destroy();
     cross(...hostile.map(({ near }) => near));
     const again = from('10.6.6.6');
@@ -114,7 +114,7 @@ describe('a server', () => {
     expect([other.near.closed, again.near.closed]).toEqual([false, false]);
   });
 
-  test('does not keep answers that nobody takes', async () => {
+  test('limits the responses that a client does not read', async () => {
     const answer = { Data: new Uint8Array(100 * MiB) };
     const { from, lines } = asked(() => Promise.resolve(answer));
     const hostile = Array.from({ length: 3 }, () => from('10.6.6.6'));
@@ -130,7 +130,7 @@ describe('a server', () => {
     expect(lines).toHaveLength(1);
   });
 
-  test('reads no name of a method that is longer than any', () => {
+  test('rejects an oversized method name', () => {
     const { from } = asked();
     const { near, heard } = from('10.6.6.6');
     near.write(encodeShape(struct({ ServiceMethod: str }), { ServiceMethod: 'x'.repeat(100_000) }));
@@ -142,7 +142,7 @@ describe('a server', () => {
 
 const server: RpcServerAddress = { name: 's1', datacenter: 'dc1', address: '10.0.0.1', port: 8300 };
 
-/** A client whose connections end at `onStream`. */
+/** Sets up a client whose connections are passed to `onSession`. */
 function asking(onSession: (stream: MemoryStream, clock: VirtualClock) => void) {
   const clock = new VirtualClock();
   const connections: MemoryStream[] = [];
@@ -164,7 +164,7 @@ function asking(onSession: (stream: MemoryStream, clock: VirtualClock) => void) 
   return { clock, connections, pool, client, settle };
 }
 
-/** Answers whatever is asked, on every stream. */
+/** Returns a server that sends the given bytes in response to any data on any stream. */
 function answering(answer: readonly Uint8Array[]) {
   return (stream: MemoryStream, clock: VirtualClock): void => {
     void new YamuxSession(stream, {
@@ -190,14 +190,14 @@ describe('a client', () => {
     Error: '',
   });
 
-  test('keeps only so much of the answers of a server, all together', async () => {
+  test('limits the total size of partial responses from one server', async () => {
     const { client, settle } = asking(answering([responseHead, begun(120 * MiB), Buffer.alloc(70 * MiB)]));
     const calls = [1, 2].map(() => client.call(server, 'Test.Ask', {}).then(String, String));
     await settle();
     expect(await Promise.race(calls)).toContain('the answers of this server exceed 134217728 bytes');
   });
 
-  test('reads no error that is longer than any', async () => {
+  test('rejects an oversized error text', async () => {
     const long = encodeShape(struct({ ServiceMethod: str, Error: str }), {
       ServiceMethod: 'Test.Ask',
       Error: 'x'.repeat(100_000),
@@ -208,8 +208,8 @@ describe('a client', () => {
     expect(await call).toBe('RpcError: rpc error making call: msgpack decode error: a value of more than 65536 bytes');
   });
 
-  test('leaves no connection behind to a server that goes away from each', async () => {
-    // Go-away, in order: no further streams.
+  test('does not leak connections to a server that sends GoAway on each one', async () => {
+    // A normal GoAway frame, which forbids new streams.
     const goAway = Buffer.from('000300000000000000000000', 'hex');
     const { client, clock, connections, settle } = asking((stream) => {
       record(stream);
@@ -228,7 +228,7 @@ describe('a client', () => {
 });
 
 describe('a session', () => {
-  test('reads over what follows the end of a stream', () => {
+  test('discards data after the end of a stream', () => {
     const { a, b, settle } = streamPair();
     const heard: Recorder[] = [];
     void new YamuxSession(b, {

@@ -26,7 +26,7 @@ const answer = (count: number) => ({
   })),
 });
 
-test('a long answer goes out in pieces that are the answer, and is read as it was', async () => {
+test('a large response is encoded in chunks and decodes to the original', async () => {
   const body = answer(5000);
   expect(isLongReply(body)).toBe(true);
   expect(isLongReply(answer(3))).toBe(false);
@@ -41,7 +41,7 @@ test('a long answer goes out in pieces that are the answer, and is read as it wa
   }
 });
 
-test('pieces are not copied into larger memory, nor is there room in all for one long record', () => {
+test('chunk buffers stay small, even after one very large record', () => {
   const { Tokens, ...rest } = answer(5000);
   const long = { ...Tokens[0]!, Description: 'x'.repeat(1_000_000) };
   const [, ...pieces] = encodeLongReply(method, 1n, shape, { ...rest, Tokens: [long, ...Tokens] });

@@ -14,7 +14,7 @@ const { vectors } = JSON.parse(readFileSync('test/fixtures/rpc/snapshot.json', '
   }[];
 };
 
-/** Both ends of a connection, and time for promises to run. */
+/** Creates both ends of a connection and a function that delivers their data. */
 function meet() {
   const wire = streamPair();
   const clock = new VirtualClock();
@@ -34,7 +34,7 @@ async function collect(archive: AsyncIterable<Uint8Array>): Promise<Buffer> {
 }
 
 describe.each(vectors.map((vector, at) => [at, vector] as const))('the recorded exchange %i', (_, vector) => {
-  test('is asked for byte for byte', async () => {
+  test('is requested with the same bytes', async () => {
     const { a, b, clock, settle } = meet();
     const seen = record(b);
     const asked = requestSnapshot(a, vector.request, { clock }).then(
@@ -51,7 +51,7 @@ describe.each(vectors.map((vector, at) => [at, vector] as const))('the recorded 
     else expect(await asked).toMatchObject({ kind: 'server', message: vector.response.Error });
   });
 
-  test('is answered byte for byte', async () => {
+  test('gets a response with the same bytes', async () => {
     const { a, b, clock, settle } = meet();
     const seen = record(a);
     const requests: unknown[] = [];
@@ -73,10 +73,10 @@ describe.each(vectors.map((vector, at) => [at, vector] as const))('the recorded 
   });
 });
 
-describe('between our own sides', () => {
+describe('between a Portolan client and server', () => {
   const archive = Buffer.alloc(5_000_000, 'snapshot');
 
-  test('a large archive crosses both ways', async () => {
+  test('a large archive is transferred in both directions', async () => {
     const { a, b, clock, settle } = meet();
     const handler: SnapshotHandler = async (request, sent) => {
       const received = await collect(sent);
@@ -92,7 +92,7 @@ describe('between our own sides', () => {
     expect(received?.length).toBe(archive.length * 2);
   });
 
-  test('a refusal is heard though the archive is not taken', async () => {
+  test('a rejection reaches the client although the archive is not read', async () => {
     const { a, b, clock, settle } = meet();
     const refuse: SnapshotHandler = async () => {
       throw new Error('Permission denied');
@@ -106,7 +106,7 @@ describe('between our own sides', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('a handler that stops in the middle of the archive is heard too', async () => {
+  test('an error in the middle of the archive reaches the client', async () => {
     const { a, b, clock, settle } = meet();
     const half: SnapshotHandler = async (_, sent) => {
       for await (const piece of sent) throw new Error(`cannot read ${piece.length > 0}`);
@@ -120,7 +120,7 @@ describe('between our own sides', () => {
     await failed;
   });
 
-  test('a client that never ends its request is not waited for', async () => {
+  test('the server disconnects a client that never ends its request', async () => {
     const { a, b, clock, settle } = meet();
     void serveSnapshot(b, async () => ({ reply: {} }), { clock, logger: silentLogger });
     record(a);
@@ -133,7 +133,7 @@ describe('between our own sides', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('the wait for an answer is bounded, and ends when it is given up', async () => {
+  test('waiting for the response ends on timeout and on abort', async () => {
     const slow = meet();
     const late = expect(requestSnapshot(slow.a, {}, { clock: slow.clock, timeoutMs: 1_000 })).rejects.toMatchObject({
       kind: 'timeout',
@@ -152,7 +152,7 @@ describe('between our own sides', () => {
     expect(given.clock.pendingTimers).toBe(0);
   });
 
-  test.each(['ff', 'c1', 'db7fffffff', 'a0'])('a request that is none, %s, ends the connection only', async (hex) => {
+  test.each(['ff', 'c1', 'db7fffffff', 'a0'])('the malformed request %s only closes the connection', async (hex) => {
     const { a, b, clock, settle } = meet();
     const { logger, lines } = recordingLogger();
     void serveSnapshot(b, async () => ({ reply: {} }), { clock, logger });

@@ -21,7 +21,7 @@ function pair() {
   return { clock, ...wire, client, server, accepted, closed };
 }
 
-/** One end of a session, and raw bytes at the other. */
+/** Creates a session whose peer is driven with raw bytes. */
 function raw(role: 'client' | 'server' = 'server') {
   const clock = new VirtualClock();
   const wire = streamPair();
@@ -96,7 +96,7 @@ describe('a stream', () => {
     expect(frames()).toEqual(['window 1 1 0', 'data 0 1 2']);
   });
 
-  test('that was never used ends without a word', () => {
+  test('that was never used closes without sending a frame', () => {
     const { session, frames, wire } = raw('client');
     const first = record(session.open());
     const [ended, destroyed] = [session.open(), session.open()];
@@ -108,7 +108,7 @@ describe('a stream', () => {
     expect(first.closed).toBeUndefined();
   });
 
-  test('carries bytes both ways and ends in halves', () => {
+  test('carries data in both directions and supports half-close', () => {
     const { client, accepted, settle } = pair();
     const stream = client.open();
     const seen = record(stream);
@@ -126,7 +126,7 @@ describe('a stream', () => {
     expect(client.streamCount).toBe(0);
   });
 
-  test('that is destroyed is gone on both sides', () => {
+  test('that is destroyed is closed on both sides', () => {
     const { client, server, accepted, settle } = pair();
     const stream = client.open();
     const seen = record(stream);
@@ -139,7 +139,7 @@ describe('a stream', () => {
     expect(server.streamCount).toBe(0);
   });
 
-  test('sends no more than the window, and goes on when it opens', () => {
+  test('respects the send window and continues after a window update', () => {
     const { session, frames, wire, send } = raw('client');
     const stream = session.open();
     const seen = record(stream);
@@ -160,7 +160,7 @@ describe('a stream', () => {
     expect(stream.queuedBytes).toBe(0);
   });
 
-  test('gives window back when half of it is consumed', () => {
+  test('sends a window update when half of the window is consumed', () => {
     const { send, frames } = raw();
     send(frame('window', syn, 1, 0), frame('data', 0, 1, Buffer.alloc(131_071)));
     expect(frames()).toEqual(['window 2 1 0']);
@@ -168,7 +168,7 @@ describe('a stream', () => {
     expect(frames()).toEqual(['window 2 1 0', 'window 0 1 131072']);
   });
 
-  test('that is paused takes no window and loses nothing', () => {
+  test('that is paused sends no window update and loses no data', () => {
     const { send, frames, accepted } = raw();
     send(frame('data', syn, 1, Buffer.from('a')));
     accepted[0]!.stream.pause();
@@ -181,7 +181,7 @@ describe('a stream', () => {
     expect(frames()).toEqual(['window 2 1 0']);
   });
 
-  test('takes nothing of what came under its number before it was opened', () => {
+  test('ignores a frame with its ID that started before it was opened', () => {
     const { session, send, frames } = raw('client');
     const early = frame('data', fin, 1, Buffer.alloc(262_144, 'x'));
     send(early.subarray(0, 100));
@@ -195,7 +195,7 @@ describe('a stream', () => {
     expect(frames()).toEqual(['window 1 1 0', 'data 0 1 2']);
   });
 
-  test('takes turns with its neighbours when the connection is full', () => {
+  test('is interleaved fairly with other streams when the connection is full', () => {
     const { session, frames, wire } = raw('client');
     wire.a.pause();
     for (let i = 0; i < 5; i++) session.open().write(Buffer.alloc(262_144));
@@ -215,7 +215,7 @@ describe('the session', () => {
     expect(frames()).toEqual(['window 2 1 0']);
   });
 
-  test('serves a stream while its neighbour stays silent, and outlives streams that end unused', () => {
+  test('serves a stream while another is silent, and survives streams that end unused', () => {
     const { send, accepted, closed } = raw();
     send(frame('window', syn, 1, 0), frame('data', syn, 3, Buffer.from('x')));
     expect(accepted[1]!.seen.bytes.toString()).toBe('x');
@@ -224,13 +224,13 @@ describe('the session', () => {
     expect(accepted[2]!.seen.ended).toBe(true);
   });
 
-  test('answers pings with their value', () => {
+  test('acknowledges pings with their value', () => {
     const { send, frames } = raw();
     send(frame('ping', syn, 0, 77));
     expect(frames()).toEqual(['ping 2 0 77']);
   });
 
-  test('pings every 30 s and gives up 10 s after one that is not answered', async () => {
+  test('pings every 30 s and closes if a ping is not acknowledged within 10 s', async () => {
     const { clock, frames, send, wire, closed } = raw();
     await clock.advance(30_000);
     wire.settle();
@@ -246,7 +246,7 @@ describe('the session', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('after a go-away of 0 keeps its streams and opens none', () => {
+  test('keeps its streams but opens no new ones after a normal GoAway', () => {
     const { session, send, closed, wire } = raw('client');
     const stream = session.open();
     stream.write(Buffer.from('x'));
@@ -261,16 +261,16 @@ describe('the session', () => {
   });
 
   test.each<[string, (Uint8Array | string)[]]>([
-    ['another version', ['010200000000000000000001']],
+    ['an unknown version', ['010200000000000000000001']],
     ['an unknown type', ['000400000000000000000000']],
     ['a stream opened twice', [frame('window', syn, 1, 0), frame('window', syn, 1, 0)]],
     ['a stream ended twice', [frame('window', syn, 1, 0), frame('window', fin, 1, 0), frame('window', fin, 1, 0)]],
     ['more data than the window', [frame('window', syn, 1, 0), frame('data', 0, 1, 262_145)]],
     [
-      'a window without end',
+      'a window overflow',
       [frame('window', syn, 1, 0), frame('window', 0, 1, 0xffff_ffff), frame('window', 0, 1, 0xffff_ffff)],
     ],
-  ])('ends for %s', (_, frames) => {
+  ])('closes with a protocol error on %s', (_, frames) => {
     const { send, closed, received } = raw();
     send(...frames.map((bytes) => (typeof bytes === 'string' ? Buffer.from(bytes, 'hex') : bytes)));
     expect(closed()?.error?.message).toMatch(/^yamux protocol error: /);
@@ -278,21 +278,21 @@ describe('the session', () => {
   });
 
   test.each<[string, Uint8Array[]]>([
-    ['data for a stream it does not know', [frame('data', 0, 9, Buffer.from('abc')), frame('window', 0, 9, 5)]],
+    ['data for an unknown stream', [frame('data', 0, 9, Buffer.from('abc')), frame('window', 0, 9, 5)]],
     ['empty data', [frame('data', 0, 1, Buffer.alloc(0))]],
     [
       'ids that are even, zero or descending',
       [frame('window', syn, 8, 0), frame('window', syn, 0, 0), frame('window', syn, 4, 0)],
     ],
-    ['the end of a stream it does not know', [frame('window', fin, 9, 0), frame('window', rst, 9, 0)]],
-  ])('lives on after %s', (_, frames) => {
+    ['the end of an unknown stream', [frame('window', fin, 9, 0), frame('window', rst, 9, 0)]],
+  ])('survives %s', (_, frames) => {
     const { send, accepted, closed } = raw();
     send(frame('window', syn, 1, 0), ...frames, frame('data', 0, 1, Buffer.from('still here')));
     expect(accepted[0]!.seen.bytes.toString()).toBe('still here');
     expect(closed()).toBeUndefined();
   });
 
-  test('refuses streams beyond its limit, and those of a server', () => {
+  test('resets streams beyond its limit and streams that a server opens', () => {
     const server = raw();
     for (let i = 0; i < 2049; i++) server.send(frame('window', syn, i * 2 + 1, 0));
     expect(server.session.streamCount).toBe(2048);
@@ -302,7 +302,7 @@ describe('the session', () => {
     expect(client.frames()).toEqual(['window 8 2 0']);
   });
 
-  test('opens no more than 256 streams that nobody acknowledged, and ends when that lasts 75 s', async () => {
+  test('allows 256 unacknowledged streams and closes if one stays unacknowledged for 75 s', async () => {
     const { session, clock, send, closed } = raw('client');
     for (let i = 0; i < 256; i++) session.open().write(Buffer.from('x'));
     expect(() => session.open()).toThrow('streams exhausted');
@@ -316,7 +316,7 @@ describe('the session', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('gives up a peer that asks without end and reads no answer', () => {
+  test('disconnects a peer that keeps pinging without reading the acks', () => {
     const { wire, closed } = raw();
     wire.a.pause();
     const pings = Buffer.concat(Array.from({ length: 100_000 }, (_, value) => frame('ping', syn, 0, value)));
@@ -327,7 +327,7 @@ describe('the session', () => {
     expect(closed()?.error?.message).toBe('the peer asks and does not read the answers');
   });
 
-  test('gives up a connection that takes nothing for 10 s', async () => {
+  test('closes when writes make no progress for 10 s', async () => {
     const { clock, session, closed, wire } = raw('client');
     wire.a.pause();
     for (let i = 0; i < 10; i++) session.open().write(Buffer.alloc(200_000));
@@ -336,7 +336,7 @@ describe('the session', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('takes its streams along when the connection ends', () => {
+  test('closes all streams when the connection closes', () => {
     const { client, a, settle, accepted, closed } = pair();
     const seen = record(client.open());
     const stream = client.open();
@@ -359,13 +359,13 @@ interface Exchange {
   readonly peer_closed: boolean;
 }
 
-describe('recorded sessions of the real server', () => {
+describe('sessions recorded from a Consul server', () => {
   const { vectors } = JSON.parse(readFileSync('test/fixtures/rpc/connection.json', 'utf8')) as {
     readonly vectors: readonly Exchange[];
   };
 
   test.each(vectors.filter(({ name }) => name.startsWith('mux-')).map((vector) => [vector.name, vector] as const))(
-    '%s: a client takes what the server sent',
+    "%s: the client accepts the server's frames",
     (name, vector) => {
       const { session, wire, closed } = raw('client');
       const streams = [session.open(), session.open()].map((stream) => ({ stream, seen: record(stream) }));
@@ -381,8 +381,8 @@ describe('recorded sessions of the real server', () => {
 
 const runs = Number(process.env['PORTOLAN_FUZZ'] ?? 300);
 
-describe('whatever comes', () => {
-  test('any cutting of the bytes gives the same', () => {
+describe('with arbitrary input', () => {
+  test('the result does not depend on chunk boundaries', () => {
     fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.nat(3), fc.uint8Array({ minLength: 1, maxLength: 5000 })), { maxLength: 12 }),
@@ -407,7 +407,7 @@ describe('whatever comes', () => {
     );
   });
 
-  test('a bad peer ends its session at most', () => {
+  test('invalid frames at worst close the session', () => {
     const valid = fc.tuple(
       fc.constantFrom(0, 1, 2, 3),
       fc.nat(15),
