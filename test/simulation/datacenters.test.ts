@@ -1,5 +1,5 @@
-// A datacenter that copies another one while calls between them are lost and late and leaders change on both sides: when
-// that is over all servers of both have the same.
+// Simulates replication between two datacenters with lost and delayed calls and leader changes on both sides. After the
+// faults end, all servers must have the same data.
 import { expect, test } from 'vitest';
 import type { Random } from '../../src/interfaces/index.ts';
 import { emptyPolicy, emptyRole, emptyToken } from '../../src/model/index.ts';
@@ -11,10 +11,10 @@ import { SimulatedDatacenter, type Weather } from './support/datacenter.ts';
 
 const second = 1000;
 const master = '5b7c6a4e-6a7b-4b0e-9f59-0d3b4f3f6d01';
-/** Names that things have: few, so that they are deleted, made again and exchanged. */
+/** There are few names, so that objects are often deleted, recreated and renamed to each other's names. */
 const names = ['a', 'b', 'c', 'd'] as const;
 const writes = 40;
-/** The longest pause after failures, with all that comes on top. */
+/** Covers the longest retry backoff plus all other delays. */
 const settleMs = 100 * second;
 
 const remote = {
@@ -26,7 +26,7 @@ const remote = {
   policyTtlMs: 30 * second,
 } as const;
 
-/** What datacenters share, without the indexes that each counts itself. */
+/** Serializes the replicated data without the Raft indexes, which differ between datacenters. */
 function shared(store: StateStore): string {
   const { policies, roles, tokens } = store.acl.snapshot();
   const all = [
@@ -40,7 +40,7 @@ function shared(store: StateStore): string {
   return JSON.stringify(all, (key, value: unknown) => (/^(Create|Modify)Index$/.test(key) ? undefined : value));
 }
 
-/** One write of a user, to any server; what becomes of it does not matter. */
+/** Sends one random write to a random server. The write may fail. */
 async function write(at: SimulatedDatacenter, primary: SimulatedDatacenter, random: Random): Promise<void> {
   const pick = <T>(items: readonly T[]): T => items[Math.floor(random.next() * items.length)]!;
   const { caller } = pick(at.servers);
@@ -51,7 +51,7 @@ async function write(at: SimulatedDatacenter, primary: SimulatedDatacenter, rand
   const tokens = [...acl.tokens().result].filter(({ Description }) => names.some((name) => name === Description));
   const actions: readonly (() => Promise<unknown>)[] = [
     () => caller.call('ACL.PolicySet', { ...common, Policy: { ...emptyPolicy, Name, Description: random.uuid() } }),
-    // Under another name, which may just have been given up.
+    // Renames a policy, possibly to a name that was just released.
     () => caller.call('ACL.PolicySet', { ...common, Policy: { ...pick(policies), Name } }),
     () => caller.call('ACL.PolicyDelete', { ...common, PolicyID: pick(policies).ID }),
     () => caller.call('ACL.RoleSet', { ...common, Role: { ...emptyRole, Name, Description: random.uuid() } }),
@@ -108,7 +108,7 @@ async function run(seed: number): Promise<void> {
         replication: { tokens: true, token: () => master },
         acl: { enabled: true, defaultPolicy: 'allow', keyListPolicy: false, masterToken, remote },
         connectEnabled: true,
-        // Keys are made in real time, which has no place here.
+        // Key generation runs in real time, which would break the virtual clock.
         connectRootWhenAsked: true,
       },
     });
@@ -135,6 +135,6 @@ async function run(seed: number): Promise<void> {
   for (const server of [...main.servers, ...branch.servers]) server.stop();
 }
 
-test('both are equal in the end', { timeout: 600_000 }, async () => {
+test('both datacenters converge to the same data', { timeout: 600_000 }, async () => {
   for (const seed of seedsOf({ quick: 20, soak: 1000 })) await run(seed);
 });

@@ -1,5 +1,5 @@
-// Pools of members that crash, stall, leave, come back and are cut off, from one seed each. A failure names its seed and
-// how to run that one alone; `PORTOLAN_SEEDS=n` runs that many.
+// Simulates pools whose members crash, stall, leave, restart and are partitioned, with one run per seed. A failure
+// reports its seed and how to replay it. `PORTOLAN_SEEDS=n` runs n seeds.
 import { describe, expect, test } from 'vitest';
 import { suspicionMinMs } from '../../src/gossip/memberlist/index.ts';
 import { calmLink } from '../helpers/sim/network.ts';
@@ -7,7 +7,7 @@ import { Pool, type PoolMember, stateOf } from '../unit/gossip/memberlist/suppor
 import { forEachSeed, limitMs, seeds, soakSeeds, Watch } from './support/memberlist-runs.ts';
 
 test(
-  'after partitions, crashes, restarts, stalls and leaves everyone agrees on who is there',
+  'membership converges after partitions, crashes, restarts, stalls and leaves',
   async () => {
     await forEachSeed(async (seed) => {
       const pool = new Pool(seed, { conditions: { ...calmLink, loss: 0.02 }, profile: { deadNodeReclaimMs: 30_000 } });
@@ -64,7 +64,8 @@ test(
       }
       pool.network.heal();
       pool.network.conditions = calmLink;
-      // Halves that hold each other for dead never talk again by themselves; the layer above tries the dead ones.
+      // Partitions that consider each other dead never reconnect by themselves. This loop does what Serf's reconnect
+      // would do.
       const everyone = [...running];
       for (let round = 0; round < 30 && !pool.agrees(everyone); round++) {
         for (const member of everyone) {
@@ -87,12 +88,12 @@ test(
   limitMs,
 );
 
-describe('a crash', () => {
+describe('failure detection', () => {
   test(
-    'is suspected after the time SWIM expects and believed within the formula',
+    "suspects a crashed member in SWIM's expected time and declares it dead within the suspicion timeout",
     async () => {
       const firstSuspicionsMs: number[] = [];
-      /** How long suspicions lasted, in shortest times. */
+      /** The duration of each suspicion, as a multiple of the minimum timeout. */
       const suspicionShares: number[] = [];
       await forEachSeed(async (seed) => {
         const pool = new Pool(seed);
@@ -111,30 +112,31 @@ describe('a crash', () => {
         const minMs = suspicionMinMs(4, size, 1_000);
         expect(deadMs).toBeGreaterThanOrEqual(suspectedMs + minMs);
         suspicionShares.push((deadMs - suspectedMs) / minMs);
-        // Never later than a suspicion nobody confirms, and the gossip that spreads it.
+        // The upper bound is the timeout of an unconfirmed suspicion plus the time to gossip it.
         expect(deadMs).toBeLessThanOrEqual(suspectedMs + 6 * minMs + 3_000);
       });
       const mean = (values: readonly number[]): number => values.reduce((sum, value) => sum + value, 0) / values.length;
       const meanMs = mean(firstSuspicionsMs);
       expect(Math.min(...firstSuspicionsMs)).toBeGreaterThan(500);
       if (seeds.length < soakSeeds) return;
-      // SWIM: a member is asked by somebody within e/(e-1) = 1.58 intervals on average, and the verdict takes one more.
+      // In SWIM, a member is probed within e/(e-1) = 1.58 intervals on average, and the probe takes one more interval
+      // to fail.
       expect(meanMs).toBeLessThan(2_580);
-      // In pools of six and more others confirm a suspicion, so that the shortest time is the rule.
+      // In pools of six or more, other members confirm the suspicion, so the minimum timeout usually applies.
       expect(mean(suspicionShares)).toBeLessThan(1.25);
     },
     limitMs,
   );
 
   test(
-    'that one cut-off member alone believes in is refuted',
+    'refutes a false suspicion raised by one partitioned member',
     async () => {
       let believedRuns = 0;
       await forEachSeed(async (seed) => {
         const pool = new Pool(seed);
         const members = await pool.grow(8);
         const [accuser, victim] = members as [PoolMember, PoolMember];
-        // What it suspects meanwhile it tells as soon as it can, and those it accuses answer in time.
+        // After the partition heals, the accuser gossips its suspicions and the accused members refute them in time.
         for (const { address } of members.slice(2)) pool.network.block(accuser.address, address);
         pool.network.block(accuser.address, victim.address);
         await pool.clock.advance(3_000);
@@ -144,7 +146,8 @@ describe('a crash', () => {
         const isBelieved = members.slice(1).some(({ events }) => events.includes(`dead ${victim.name}`));
         if (isBelieved) believedRuns++;
       });
-      // Rarely every telling of the suspicion falls into the cut, so that the victim learns of it with its death only.
+      // Rarely, all transmissions of the suspicion fall within the partition, so the victim only receives the dead
+      // message.
       if (seeds.length >= soakSeeds) expect(believedRuns / seeds.length).toBeLessThan(0.02);
     },
     limitMs,

@@ -1,11 +1,11 @@
-// Pools of members in peace, on a bad network and with slow members, from one seed each. A failure names its seed and
-// how to run that one alone; `PORTOLAN_SEEDS=n` runs that many.
+// Simulates pools without faults, on a lossy network and with slow members, with one run per seed. A failure reports
+// its seed and how to replay it. `PORTOLAN_SEEDS=n` runs n seeds.
 import { expect, test } from 'vitest';
 import { Pool, stateOf } from '../unit/gossip/memberlist/support.ts';
 import { forEachSeed, limitMs, seeds, Watch } from './support/memberlist-runs.ts';
 
 test(
-  'without faults nobody ever suspects anybody',
+  'no member is suspected when there are no faults',
   async () => {
     await forEachSeed(async (seed) => {
       const pool = new Pool(seed);
@@ -22,7 +22,7 @@ test(
 );
 
 test(
-  'loss, doubles and late packets alone kill nobody',
+  'lost, duplicated and delayed packets do not cause false failures',
   async () => {
     await forEachSeed(async (seed) => {
       const conditions = { loss: 0.05, duplicates: 0.05, reordered: 0.1, delayMinMs: 1, delayMaxMs: 20 };
@@ -36,7 +36,7 @@ test(
 );
 
 test(
-  'slow members are not held for dead, nor do they kill others',
+  'slow members are not declared dead and do not cause false failures of others',
   async () => {
     await forEachSeed(async (seed) => {
       const pool = new Pool(seed);
@@ -60,14 +60,14 @@ test(
   limitMs,
 );
 
-test('a pool of 200 agrees on join and crash, with the same load on each', async () => {
+test('a pool of 200 converges after joins and a crash, with an even load per member', async () => {
   const pool = new Pool(seeds[0]!);
   const members = await pool.grow(200);
   await pool.clock.advance(10_000);
   const before = members.map(({ host }) => host.traffic.packets);
   await pool.clock.advance(10_000);
   const perSecond = members.map(({ host }, i) => (host.traffic.packets - before[i]!) / 10);
-  // A probe and an answer each second on average, whatever the size of the pool; nothing to gossip.
+  // Each member sends one probe and one ack per second on average, regardless of pool size. There is nothing to gossip.
   expect(Math.max(...perSecond)).toBeLessThan(8);
   members[100]!.host.crash();
   const rest = members.filter((_, i) => i !== 100);

@@ -1,10 +1,10 @@
-// Clusters of servers under everything a seed can think of. PORTOLAN_SEEDS=100000 tries as many; PORTOLAN_SEED=n replays
+// Simulates Raft clusters under random faults. PORTOLAN_SEEDS=100000 runs that many seeds, and PORTOLAN_SEED=n replays
 // one.
 import { describe, expect, test } from 'vitest';
 import { isOneSeed, seedsOf } from '../helpers/settings.ts';
 import { RaftCluster, type RaftClusterOptions, RaftViolation } from '../helpers/sim/raft-cluster.ts';
 
-/** Kinds of cluster take turns with the seeds. */
+/** Varies the cluster size and pre-vote support with the seed. */
 function optionsOf(seed: number): RaftClusterOptions {
   return { seed, preVote: seed % 3 === 0, members: seed % 2 === 0 ? 5 : 3 };
 }
@@ -16,7 +16,7 @@ const timeoutMs = 60_000 + seeds.length * 2000;
 
 describe('a cluster', () => {
   test(
-    `keeps its promises whatever happens (${seeds.length} seeds)`,
+    `preserves the Raft invariants under random faults (${seeds.length} seeds)`,
     async () => {
       const total: Record<string, number> = {};
       for (const seed of seeds) {
@@ -24,7 +24,7 @@ describe('a cluster', () => {
         for (const [name, value] of Object.entries(report)) total[name] = (total[name] ?? 0) + value;
       }
       if (isOneSeed) return;
-      // Nothing is shown by a run in which nothing happened.
+      // Check that every kind of event occurred, because otherwise the run proves nothing.
       const happened = Object.entries(total).filter(([, value]) => value >= seeds.length / 10);
       expect(happened.map(([name]) => name).sort()).toEqual(
         ['acknowledged', 'changes', 'crashes', 'elections', 'installs', 'reads', 'snapshots', 'transfers'].sort(),
@@ -39,10 +39,10 @@ describe('a cluster', () => {
   });
 });
 
-/** About one seed in a thousand comes to where counting an entry of an old term does harm. */
+/** Only about one seed in a thousand reaches a state where committing an entry of an old term causes harm. */
 const oldTermSeed = 1055;
 
-/** The first violation among some seeds. */
+/** Returns the first violation in a range of seeds. */
 async function violation(from: number, options: Partial<RaftClusterOptions>): Promise<unknown> {
   for (let seed = from; seed < from + 400; seed++) {
     try {
@@ -54,7 +54,7 @@ async function violation(from: number, options: Partial<RaftClusterOptions>): Pr
   return undefined;
 }
 
-describe('the simulation notices', () => {
+describe('the simulation detects', () => {
   const half = (matches: readonly number[]): number =>
     matches.toSorted((a, b) => b - a)[Math.floor(matches.length / 2)] ?? 0;
   const sound = {
@@ -63,12 +63,12 @@ describe('the simulation notices', () => {
     isStale: (term: number, currentTerm: number) => term < currentTerm,
   };
 
-  // Where the search starts is near a seed that shows it, to save time; it goes on when that seed no longer does.
+  // To save time, each search starts near a seed that is known to fail. It continues if that seed no longer does.
   test.each([
-    ['answers before the disk has it (skip fsync)', 1, { skipSync: true }],
-    ['obedience to leaders of old terms (ignore term check)', 260, { rules: { ...sound, isStale: () => false } }],
+    ['responses sent before the write is durable (skipped fsync)', 1, { skipSync: true }],
+    ['accepting leaders of old terms (skipped term check)', 260, { rules: { ...sound, isStale: () => false } }],
     [
-      'commits by the count of an entry of an old term',
+      'committing an entry of an old term by counting replicas',
       oldTermSeed,
       {
         rules: {
@@ -85,7 +85,7 @@ describe('the simulation notices', () => {
     300_000,
   );
 
-  test('nothing there with the real rules, nor with the same put in from outside', async () => {
+  test('no violation with the built-in rules or an injected equivalent', async () => {
     for (const options of [268, oldTermSeed].map(optionsOf)) {
       expect(await new RaftCluster({ ...options, rules: sound }).run()).toEqual(await new RaftCluster(options).run());
     }

@@ -1,5 +1,6 @@
-// Random days of a host: containers come and go, the engine and the backend fail, the registrator crashes. After a
-// quiet time the backend holds exactly what runs. A failure names its seed; `PORTOLAN_SEED=n` runs that one alone.
+// Simulates random activity on a host: containers start and stop, the engine and the backend fail, and the registrator
+// crashes. After a quiet period, the backend must contain exactly the running containers. A failure reports its seed,
+// and `PORTOLAN_SEED=n` replays it.
 import { describe, expect, test } from 'vitest';
 import { createRegistrator, ownershipOf, type Registrator } from '../../src/registrator/index.ts';
 import { seedsOf } from '../helpers/settings.ts';
@@ -10,7 +11,7 @@ import { FakeBackend, noMetrics, optionsOf, silentLogger } from '../unit/registr
 
 const seeds = seedsOf({ quick: 100, soak: 350 });
 const steps = 40;
-/** The slow timer's first tick is long after the end of the day. */
+/** A resync interval so long that no resync happens during the simulation. */
 const neverMs = 1e9;
 /** As in the registrator's options. */
 const resyncMsDefault = 60_000;
@@ -21,7 +22,7 @@ interface Box {
   readonly id: string;
   state: 'running' | 'paused' | 'restarting' | 'exited';
   readonly ports: number;
-  /** Asks for the same SERVICE_ID as others for its first port. */
+  /** Whether its first port requests the same SERVICE_ID as other containers. */
   readonly shared: boolean;
   name: string;
 }
@@ -137,7 +138,7 @@ class Day {
       [
         'backend forgets',
         () =>
-          // Nobody can know of this without looking.
+          // Only a periodic resync can detect this.
           this.resyncMs === resyncMsDefault &&
           this.backend.services.delete([...this.backend.services.keys()].find((id) => id !== 'human') ?? ''),
       ],
@@ -160,7 +161,7 @@ class Day {
     if (box !== undefined) act(box);
   }
 
-  /** What should be registered: container id and port → status of the container. */
+  /** Returns the expected registrations, each with its container ID, port and container status. */
   expected(): string[] {
     return this.boxes
       .filter((box) => box.state === 'running' || box.state === 'paused')
@@ -182,10 +183,10 @@ class Day {
 
 describe('the registrator', () => {
   test.each([
-    ['with its slow timer, whatever was lost', resyncMsDefault],
-    ['from events and reconnections alone, when nothing was lost silently', Infinity],
+    ['with periodic resync, including silent data loss', resyncMsDefault],
+    ['from events and reconnects alone, without silent data loss', Infinity],
   ])(
-    `makes the catalog equal to the engine after any ${steps} events, ${seeds.length} seeds: %s`,
+    `converges the catalog to the engine's state after ${steps} random events, ${seeds.length} seeds: %s`,
     async (_, resyncMs) => {
       for (const seed of seeds) {
         const day = new Day(seed, resyncMs === Infinity ? neverMs : resyncMs);
@@ -195,21 +196,21 @@ describe('the registrator', () => {
         day.backend.deaf = false;
         await day.clock.advance(quietMs);
         const replay = `seed ${seed}; replay: PORTOLAN_SEED=${seed} npx vitest run test/simulation/registrator.test.ts\n${day.history.join('\n')}`;
-        // Of two containers that ask for one SERVICE_ID only one can have it; the sum is checked by container and port.
+        // Only one of the containers that share a SERVICE_ID can be registered, so those ports are checked separately.
         const shared = new Set(day.boxes.filter((box) => box.shared).map((box) => `${box.id} 80/tcp`));
         const alone = (lines: string[]): string[] =>
           lines.filter((line) => !shared.has(line.split(' ').slice(0, 2).join(' ')));
         expect(alone(day.actual()), replay).toEqual(alone(day.expected()));
         const claimants = day.expected().filter((line) => shared.has(line.split(' ').slice(0, 2).join(' ')));
         expect(day.backend.services.has('shared'), replay).toBe(claimants.length > 0);
-        // Foreign services are never touched, but for the one that the day itself forgets.
+        // The registrator never touches foreign services. The simulation itself may delete the other foreign service.
         expect(day.backend.services.has('human'), replay).toBe(true);
-        // Quiet means quiet: nothing is written any more.
+        // After convergence, there are no further writes.
         const writes = day.backend.writes.length;
         await day.clock.advance(quietMs);
         expect(day.backend.writes.slice(writes), replay).toEqual([]);
         await day.registrator.stop('leave-services');
-        // Requests that were under way end in the fakes; nothing of the registrator may tick on.
+        // Let the requests in flight finish in the fakes. The registrator must leave no timers behind.
         await day.clock.advance(1_000);
         expect(day.clock.pendingTimers, replay).toBe(0);
       }

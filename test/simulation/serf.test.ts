@@ -1,5 +1,6 @@
-// Pools of serf members on a simulated network. Every seed is another run; PORTOLAN_SEEDS=1000 runs more, PORTOLAN_SEED=n
-// one. What SWIM guarantees is simulated with a thousand seeds in memberlist.test.ts and memberlist-faults.test.ts.
+// Simulates Serf pools on a virtual network, with one run per seed. PORTOLAN_SEEDS=1000 runs more seeds, and
+// PORTOLAN_SEED=n replays one. memberlist.test.ts and memberlist-faults.test.ts cover SWIM's guarantees with a thousand
+// seeds.
 import { describe, expect, test } from 'vitest';
 import { Keyring, type KeyResult } from '../../src/gossip/index.ts';
 import { memberStatus } from '../../src/model/index.ts';
@@ -22,7 +23,7 @@ const memberEvents = ({ events }: SimMember, name: string): string[] =>
   );
 
 describe.each(seeds)('seed %i', (seed) => {
-  test('all see who joins, with its tags, and who changes them', async () => {
+  test('all members see joins and tag changes', async () => {
     const cluster = new SerfCluster(seed, noisy);
     const pool = await cluster.startPool(6);
     const [first] = pool as [SimMember];
@@ -34,7 +35,7 @@ describe.each(seeds)('seed %i', (seed) => {
     }
   });
 
-  test('who says goodbye has left, who is silent has failed', async () => {
+  test('a member that leaves gracefully is left, and a crashed member is failed', async () => {
     const cluster = new SerfCluster(seed, noisy);
     const [leaver, victim, ...rest] = (await cluster.startPool(7)) as [SimMember, SimMember, ...SimMember[]];
     await cluster.leave(leaver);
@@ -42,13 +43,13 @@ describe.each(seeds)('seed %i', (seed) => {
     await cluster.untilAllSee(rest, [leaver], memberStatus.left);
     await cluster.untilAllSee(rest, [victim], memberStatus.failed);
     for (const member of rest) {
-      // Who missed the goodbye is told with the next exchange of states.
+      // A member that missed the leave intent receives it with the next push/pull.
       expect(memberEvents(member, leaver.name).at(-1)).toBe('member-leave');
       expect(memberEvents(member, victim.name)).toEqual(['member-join', 'member-failed']);
     }
     await cluster.run(rest[0]!.serf.removeFailedNode(victim.name));
     await cluster.untilAllSee(rest, [victim], memberStatus.left);
-    // Nothing repairs a request to forget that a member has missed, so it is made again.
+    // Push/pull does not repair a missed prune intent, so the test repeats it.
     const isForgotten = (): boolean => rest.every(({ serf }) => serf.member(leaver.name) === undefined);
     for (let attempt = 0; attempt < 6 && !isForgotten(); attempt++) {
       await cluster.run(rest[1]!.serf.removeFailedNode(leaver.name, { prune: true }));
@@ -57,16 +58,16 @@ describe.each(seeds)('seed %i', (seed) => {
     expect(isForgotten()).toBe(true);
   });
 
-  test('nobody holds for failed, not even for a moment, who leaves', async () => {
+  test('a leaving member is never reported as failed', async () => {
     const cluster = new SerfCluster(seed);
     const [leaver, ...rest] = (await cluster.startPool(9)) as [SimMember, ...SimMember[]];
     await cluster.leave(leaver);
-    // Who missed the end itself learns of it by the next exchange of states, or by asking in vain.
+    // A member that missed the dead message detects the departure through push/pull or a failed probe.
     await cluster.clock.advance(60_000);
     for (const member of rest) expect(memberEvents(member, leaver.name)).toEqual(['member-join', 'member-leave']);
   });
 
-  test('a member that is forced out, but alive, stays', async () => {
+  test('a live member refutes a forced removal', async () => {
     const cluster = new SerfCluster(seed, noisy);
     const pool = await cluster.startPool(5);
     await cluster.run(pool[0]!.serf.removeFailedNode('n3'));
@@ -84,17 +85,17 @@ describe.each(seeds)('seed %i', (seed) => {
       sent.push(`e${i} from ${sender.name}`);
       await cluster.clock.advance(cluster.random.integer(400));
     }
-    // What gossip lost comes with the next exchanges of states.
+    // Push/pull delivers the events that gossip lost.
     await cluster.clock.advanceUntil(() => pool.every((member) => userEvents(member).length >= 30), 300_000);
     await cluster.clock.advance(60_000);
     for (const member of pool) {
       expect(userEvents(member).toSorted()).toEqual(sent.toSorted());
-      // Everything was told often enough, and forgotten.
+      // All broadcasts have reached their transmit limit and left the queues.
       expect(member.serf.stats).toMatchObject({ intent_queue: '0', event_queue: '0', query_queue: '0' });
     }
   });
 
-  test('a newcomer hears old events unless it says no', async () => {
+  test('a joining member receives old events unless it ignores them', async () => {
     const cluster = new SerfCluster(seed);
     const [first] = (await cluster.startPool(3)) as [SimMember];
     first.serf.userEvent('old', bytes('1'), false);
@@ -109,7 +110,7 @@ describe.each(seeds)('seed %i', (seed) => {
     expect(userEvents(calm)).toEqual(['new 2']);
   });
 
-  test('a query is acknowledged and answered by those who are meant', async () => {
+  test('the members that match a query acknowledge it and respond', async () => {
     const cluster = new SerfCluster(seed, noisy);
     const pool = await cluster.startPool(6);
     const answering = new Set<SimMember>();
@@ -124,7 +125,7 @@ describe.each(seeds)('seed %i', (seed) => {
     };
     const acked = new Set<string>();
     const answered = new Map<string, string>();
-    // A question travels by gossip alone, and misses somebody now and then.
+    // Queries spread only by gossip, which occasionally misses a member.
     for (let attempt = 0; attempt < 12 && Math.min(acked.size, answered.size) < pool.length; attempt++) {
       const handle = pool[0]!.serf.query('uptime', bytes('now'), { wantsAcks: true, relayFactor: 2, timeoutMs: 5_000 });
       for (let i = 0; i < 45; i++) {
@@ -147,7 +148,7 @@ describe.each(seeds)('seed %i', (seed) => {
     expect([...answering].map(({ name }) => name).toSorted()).toEqual(['n2', 'n4']);
   });
 
-  test('both sides of a split give each other up and agree again after it', async () => {
+  test('both sides of a partition mark each other as failed and converge after it heals', async () => {
     const cluster = new SerfCluster(seed);
     const pool = await cluster.startPool(7);
     const left = pool.slice(0, 3);
@@ -155,16 +156,16 @@ describe.each(seeds)('seed %i', (seed) => {
     cluster.network.partition([left.map(({ address }) => address), right.map(({ address }) => address)]);
     await cluster.untilAllSee(left, right, memberStatus.failed);
     await cluster.untilAllSee(right, left, memberStatus.failed);
-    left[0]!.serf.userEvent('in the dark', bytes('x'), false);
+    left[0]!.serf.userEvent('during partition', bytes('x'), false);
     await cluster.clock.advance(60_000);
     expect(userEvents(right[0]!)).toEqual([]);
     cluster.network.heal();
     await cluster.untilAllSee(pool, pool, memberStatus.alive, 600_000);
     await cluster.clock.advance(120_000);
-    for (const member of pool) expect(userEvents(member)).toEqual(['in the dark x']);
+    for (const member of pool) expect(userEvents(member)).toEqual(['during partition x']);
   });
 
-  test('a member that was restarted finds the pool by its snapshot, and hears nothing twice', async () => {
+  test('a restarted member rejoins from its snapshot and receives no event twice', async () => {
     const cluster = new SerfCluster(seed, noisy);
     const pool = await cluster.startPool(5);
     const [first, victim] = pool as [SimMember, SimMember];
@@ -180,7 +181,7 @@ describe.each(seeds)('seed %i', (seed) => {
     expect(userEvents(reborn)).toEqual([]);
   });
 
-  test('a member that left comes back by itself only when told to', async () => {
+  test('a member that left rejoins automatically only with rejoinAfterLeave', async () => {
     const cluster = new SerfCluster(seed);
     const [first, leaver, eager] = (await cluster.startPool(3)) as [SimMember, SimMember, SimMember];
     await cluster.leave(leaver);
@@ -195,7 +196,7 @@ describe.each(seeds)('seed %i', (seed) => {
     await cluster.untilAllSee([first, back, eagerBack], [first, back, eagerBack], memberStatus.alive);
   });
 
-  test('who comes back through a member that knows of its leave only by hearsay is alive there', async () => {
+  test('a member that rejoins through a peer that only received its leave intent is shown as alive', async () => {
     const cluster = new SerfCluster(seed);
     const [witness, absent, leaver] = (await cluster.startPool(3)) as [SimMember, SimMember, SimMember];
     await cluster.clock.advance(2_000);
@@ -211,13 +212,13 @@ describe.each(seeds)('seed %i', (seed) => {
     await cluster.untilAllSee([restarted], [back], memberStatus.alive, 5_000);
   });
 
-  test('keys are rotated without a moment of deafness', async () => {
+  test('keys are rotated without interrupting communication', async () => {
     const old = Buffer.alloc(32, 1);
     const next = Buffer.alloc(32, 2).toString('base64');
     const cluster = new SerfCluster(seed);
     const pool = await cluster.startPool(5, { keyring: new Keyring([old]) });
     const { keys } = pool[2]!.serf;
-    // As an operator does when a member has missed the question.
+    // Retry as an operator would when a member has missed the query.
     const untilAll = async (step: () => Promise<KeyResult>): Promise<KeyResult> => {
       let result = await cluster.run(step());
       for (let attempt = 0; attempt < 5 && result.error !== null; attempt++) result = await cluster.run(step());
@@ -241,7 +242,7 @@ describe.each(seeds)('seed %i', (seed) => {
     expect(incomplete.error).toMatch(/^[1-4]\/5 nodes reported success$/);
   });
 
-  test('of two members of one name the one that fewer know goes', async () => {
+  test('in a name conflict, the node without a majority shuts down', async () => {
     const cluster = new SerfCluster(seed);
     const pool = await cluster.startPool(4);
     const [first] = pool as [SimMember];
@@ -255,7 +256,7 @@ describe.each(seeds)('seed %i', (seed) => {
     expect(first.serf.member('n1')!.Addr).toBe(pool[1]!.address);
   });
 
-  test('members learn where they stand', async () => {
+  test('members compute network coordinates', async () => {
     const cluster = new SerfCluster(seed, { loss: 0, duplicates: 0, reordered: 0, delayMinMs: 9, delayMaxMs: 11 });
     const pool = await cluster.startPool(5);
     await cluster.clock.advance(180_000);
@@ -265,7 +266,7 @@ describe.each(seeds)('seed %i', (seed) => {
     }
   });
 
-  test('a refused pool stays outside', async () => {
+  test('a node that fails merge validation is not added', async () => {
     const cluster = new SerfCluster(seed);
     const wanted = {
       mergeProblem: (members: readonly { readonly Name: string }[]) =>
@@ -279,7 +280,7 @@ describe.each(seeds)('seed %i', (seed) => {
   });
 });
 
-test('a quiet pool has no suspicion in ten minutes', async () => {
+test('an idle pool raises no suspicion in ten minutes', async () => {
   const cluster = new SerfCluster(99);
   const pool = await cluster.startPool(8);
   await cluster.clock.advance(600_000);
@@ -289,7 +290,7 @@ test('a quiet pool has no suspicion in ten minutes', async () => {
   }
 });
 
-test('two runs of one seed are the same run', async () => {
+test('the same seed produces the same run', async () => {
   const run = async (): Promise<string> => {
     const cluster = new SerfCluster(5, noisy);
     const pool = await cluster.startPool(5);

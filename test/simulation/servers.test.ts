@@ -1,4 +1,4 @@
-// Three and five servers from the first election to the replacement of their machines, on a virtual clock.
+// Simulates clusters of three and five servers on a virtual clock, from the first election to machine replacement.
 import { describe, expect, test } from 'vitest';
 import { byteStringFromUtf8 } from '../../src/lib/index.ts';
 import { autopilotDefaults, type CallReply } from '../../src/model/index.ts';
@@ -25,7 +25,7 @@ function expectEqualStates(cluster: ServerCluster): void {
 }
 
 describe.each([3, 5])('%i servers', (expected) => {
-  test('find each other, elect one, and register all of them', async () => {
+  test('discover each other, elect a leader and register all servers', async () => {
     const cluster = await ServerCluster.start({ seed: expected, expect: expected });
     await cluster.clock.advance(2_000);
     const { leader, followers } = cluster;
@@ -39,7 +39,7 @@ describe.each([3, 5])('%i servers', (expected) => {
     expect(cluster.failure).toBeUndefined();
   });
 
-  test('answer at whichever server is asked', async () => {
+  test('handle requests on any server', async () => {
     const cluster = await ServerCluster.start({ seed: 10 + expected, expect: expected });
     for (const [number, machine] of cluster.alive.entries()) {
       await put(cluster, machine, `k${number}`, machine.name);
@@ -60,7 +60,7 @@ describe.each([3, 5])('%i servers', (expected) => {
     }
   });
 
-  test('go on when the leader dies, and lose nothing that was acknowledged', async () => {
+  test('survive a leader crash without losing acknowledged writes', async () => {
     const cluster = await ServerCluster.start({ seed: 20 + expected, expect: expected });
     const [follower] = cluster.followers;
     await put(cluster, follower!, 'before', '1');
@@ -82,7 +82,7 @@ describe.each([3, 5])('%i servers', (expected) => {
     expectEqualStates(cluster);
   });
 
-  test('go on when the leader is frozen, whose calls are asked anew or given up', async () => {
+  test('survive a frozen leader, and retry or fail the calls forwarded to it', async () => {
     const cluster = await ServerCluster.start({ seed: 30 + expected, expect: expected });
     const [follower] = cluster.followers;
     await put(cluster, follower!, 'k', '1');
@@ -102,7 +102,7 @@ describe.each([3, 5])('%i servers', (expected) => {
     expectEqualStates(cluster);
   });
 
-  test('keep their leader when one comes back that heard of nobody for long', async () => {
+  test('keep their leader when a follower returns from a long partition', async () => {
     const cluster = await ServerCluster.start({ seed: 35 + expected, expect: expected });
     const leader = cluster.leader!;
     const { term } = leader.process!.node;
@@ -124,7 +124,7 @@ describe('sessions', () => {
   const exists = async (cluster: ServerCluster, at: Machine, SessionID: string) =>
     (await cluster.call(at, 'Session.Get', { SessionID })).Sessions !== null;
 
-  test('outlive their leader, get their whole time anew, and end when nobody renews them', async () => {
+  test('survive a leader change with a fresh TTL, and expire when they are not renewed', async () => {
     const cluster = await ServerCluster.start({ seed: 41, expect: 3 });
     const [follower] = cluster.followers;
     const id = await session(cluster, follower!);
@@ -141,7 +141,7 @@ describe('sessions', () => {
     expect(await exists(cluster, leader, id)).toBe(false);
   });
 
-  test('keep a lock closed for its delay under the next leader too', async () => {
+  test('keep their lock delay across a leader change', async () => {
     const cluster = await ServerCluster.start({ seed: 42, expect: 3 });
     const [follower] = cluster.followers;
     const lock = (Session: string) =>
@@ -160,11 +160,11 @@ describe('sessions', () => {
   });
 });
 
-describe('the members of the cluster', () => {
+describe('cluster membership', () => {
   const health = (cluster: ServerCluster, at: Machine): Promise<CallReply<'Operator.ServerHealth'>> =>
     cluster.call(at, 'Operator.ServerHealth', {});
 
-  test('a failed server is found ill, replaced by a new one that votes when it has proved itself, and forgotten', async () => {
+  test('a failed server becomes unhealthy and is removed, and its replacement votes once it is stable', async () => {
     const cluster = await ServerCluster.start({ seed: 51, expect: 3 });
     await cluster.clock.advance(8_000);
     const [victim, witness] = cluster.followers as [Machine, Machine];
@@ -191,7 +191,7 @@ describe('the members of the cluster', () => {
     for (const machine of cluster.alive) expect(machine.process!.server.stats().raft).toMatchObject({ num_peers: '2' });
   });
 
-  test('stay when too many are dead to do without them', async () => {
+  test('dead servers are not removed when too many have failed', async () => {
     const cluster = await ServerCluster.start({ seed: 52, expect: 5 });
     const [a, b, c] = cluster.followers as [Machine, Machine, Machine];
     cluster.kill(a);
@@ -204,7 +204,7 @@ describe('the members of the cluster', () => {
     await expect(put(cluster, cluster.alive[0]!, 'k', 'v')).rejects.toThrow('No cluster leader');
   });
 
-  test('as few as the operator wants at least', async () => {
+  test('dead servers are not removed below MinQuorum', async () => {
     const cluster = await ServerCluster.start({
       seed: 53,
       expect: 5,
@@ -215,7 +215,7 @@ describe('the members of the cluster', () => {
     expect(votersOf(cluster.leader!)).toHaveLength(5);
   });
 
-  test('one that comes back at another address takes its place again', async () => {
+  test('a server that returns at a new address replaces its old entry', async () => {
     const cluster = await ServerCluster.start({ seed: 54, expect: 3 });
     const [old] = cluster.followers as [Machine];
     cluster.kill(old);
@@ -227,7 +227,7 @@ describe('the members of the cluster', () => {
     for (const machine of cluster.alive) expect(votersOf(machine)).not.toContain(`${old.address}:8300`);
   });
 
-  test('one that comes back as somebody else at its old address takes its place', async () => {
+  test('a server that returns with a new ID at its old address replaces its old entry', async () => {
     const cluster = await ServerCluster.start({ seed: 55, expect: 3 });
     const [old] = cluster.followers as [Machine];
     cluster.kill(old);
@@ -241,7 +241,7 @@ describe('the members of the cluster', () => {
     expect(Servers.every(({ Voter }) => Voter)).toBe(true);
   });
 
-  test('an operator removes one, by id or by address', async () => {
+  test('an operator can remove a server by ID or by address', async () => {
     const cluster = await ServerCluster.start({
       seed: 56,
       expect: 5,
@@ -260,7 +260,7 @@ describe('the members of the cluster', () => {
     );
   });
 
-  test('the leader leaves: another leads, and nobody waits long', async () => {
+  test('a leaving leader is replaced quickly', async () => {
     const cluster = await ServerCluster.start({ seed: 57, expect: 3 });
     const { leader, followers } = cluster;
     await cluster.within(leader!.process!.server.prepareLeave());
@@ -282,7 +282,7 @@ describe('a snapshot', () => {
     yield* pieces;
   }
 
-  test('is saved by any server, and all go back to it', async () => {
+  test('can be saved on any server and restored on all of them', async () => {
     const cluster = await ServerCluster.start({ seed: 61, expect: 3 });
     const [a, b] = cluster.followers as [Machine, Machine];
     const door = (machine: Machine) => machine.process!.server.snapshots;
@@ -309,7 +309,7 @@ describe('a snapshot', () => {
     expect(Nodes).toHaveLength(3);
   });
 
-  test('of a server without a leader is what it knows', async () => {
+  test('can be saved from local state with a stale request when there is no leader', async () => {
     const cluster = await ServerCluster.start({ seed: 62, expect: 3 });
     await put(cluster, cluster.leader!, 'k', 'v');
     await cluster.untilEqual();
@@ -327,7 +327,7 @@ describe('a snapshot', () => {
 const seeds = seedsOf({ quick: 20, soak: 100 });
 
 test(
-  `whatever dies meanwhile, what was acknowledged is there and all servers say the same (${seeds.length} seeds)`,
+  `acknowledged writes survive random crashes and all servers converge (${seeds.length} seeds)`,
   async () => {
     for (const seed of seeds) {
       const cluster = await ServerCluster.start({ seed: 1000 + seed, expect: seed % 2 === 0 ? 5 : 3 });

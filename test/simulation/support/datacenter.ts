@@ -1,6 +1,6 @@
-// Datacenters of several servers each on one virtual clock, for what happens between them. Consensus within a datacenter
-// is taken for granted: one log that each server applies after a while, and a leader that changes when the test says so.
-// Between datacenters calls are lost, late, and overtake each other.
+// Simulates datacenters of several servers on one virtual clock, to test the traffic between them. Consensus within a
+// datacenter is faked: all servers apply one shared log with a delay, and the test decides when the leader changes.
+// Calls between datacenters are lost, delayed and reordered.
 import { type Random, sleep } from '../../../src/interfaces/index.ts';
 import { CallError } from '../../../src/model/index.ts';
 import { RpcError, type RpcServerAddress } from '../../../src/rpc/index.ts';
@@ -24,19 +24,19 @@ import { silentLogger } from '../../helpers/logger.ts';
 import type { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import type { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
-/** Until a majority has an entry, and until a follower has applied it (ms). */
+/** The maximum delay until an entry is committed, and until a follower applies it, in ms. */
 const commitMsMax = 20;
 const lagMsMax = 300;
-/** Until a call has crossed over to the other datacenter (ms). */
+/** The maximum one-way latency between datacenters, in ms. */
 const crossingMsMax = 200;
-/** Like the peer's own limit; a call that is lost is noticed then. */
+/** The maximum time until a lost call is detected. It is similar to Consul's timeout. */
 const silenceMs = 10_000;
 
 const metrics = { count() {}, gauge() {}, sample() {} };
 
-/** What goes wrong between datacenters. */
+/** The faults of the link between datacenters. */
 export interface Weather {
-  /** Part of all calls that are lost, on either way. */
+  /** The fraction of requests and responses that are lost. */
   loss: number;
   isCut: boolean;
 }
@@ -47,7 +47,7 @@ class Seat implements Consensus {
   readonly address: string;
   readonly #datacenter: SimulatedDatacenter;
   readonly #listeners = new Set<() => void>();
-  /** For what has nothing to do with agreement. */
+  /** Implements the methods that are unrelated to consensus. */
   readonly #memory: MemoryLog;
   #applied = 0;
 
@@ -91,14 +91,14 @@ class Seat implements Consensus {
     if (!this.isLeader) throw new CallError('No cluster leader');
     await sleep(clock, random.next() * commitMsMax);
     const isDeposed = this.#datacenter.term !== term;
-    // Of a write that is under way when the leader falls nobody knows what becomes of it.
+    // A write that is in flight during a leader change may or may not be committed.
     if (isDeposed && random.next() < 0.5) throw new CallError('leadership lost while committing log');
     const index = this.#datacenter.append(command as Command);
     if (isDeposed) throw new CallError('leadership lost while committing log');
     return this.#applyUpTo(index) as CommandResult<T>;
   }
 
-  /** Applies what it has not. @returns the result of the last one; throws its failure */
+  /** Applies the missing entries up to `index`. Returns the result of the last one, or throws its error. */
   #applyUpTo(index: number): unknown {
     let outcome = (): unknown => undefined;
     while (this.#applied < index - 1) {
@@ -120,7 +120,7 @@ class Seat implements Consensus {
     try {
       this.#applyUpTo(this.lastIndex);
     } catch {
-      // Who proposed it hears of it.
+      // The error is reported only to the proposer.
     }
   }
 
@@ -175,7 +175,7 @@ export class SimulatedDatacenter {
   term = 1;
   leader: Seat | undefined;
 
-  /** @param all every datacenter by its name; this one puts itself there */
+  /** @param parts.all All datacenters by name. The constructor adds this one. */
   constructor(parts: {
     readonly name: string;
     readonly size: number;
@@ -230,20 +230,20 @@ export class SimulatedDatacenter {
     );
   }
 
-  /** The first server leads; its duties take their time. */
+  /** Elects the first server and starts all servers without waiting for the leader's initialization. */
   start(): void {
     this.elect(0);
     for (const server of this.servers) void server.start().catch(() => undefined);
   }
 
-  /** Another server leads from now on. */
+  /** Starts a new term with the given server as leader. */
   elect(at = Math.floor(this.random.next() * this.seats.length)): void {
     this.term++;
     this.leader = this.seats[at];
     for (const seat of this.seats) seat.leaderChanged();
   }
 
-  /** Puts a command into the log. @returns its index */
+  /** Appends a command to the log. @returns Its index. */
   append(command: Command): number {
     this.entries.push(command);
     const index = this.entries.length + 1;

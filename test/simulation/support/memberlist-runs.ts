@@ -1,16 +1,16 @@
-/** What the simulations of memberlist share: which seeds they run, and what must hold in every pool at any time. */
+/** Shared code of the memberlist simulations: the seeds to run and the invariants of every pool. */
 import { relative } from 'node:path';
 import { expect } from 'vitest';
 import type { MemberlistMember } from '../../../src/gossip/memberlist/index.ts';
 import { seedsOf } from '../../helpers/settings.ts';
 import type { Pool, PoolMember } from '../../unit/gossip/memberlist/support.ts';
 
-/** Enough for what is rare to show, and at most a minute for a test. */
+/** Enough seeds to expose rare cases while keeping each test under a minute. */
 export const soakSeeds = 1_000;
 export const seeds: readonly number[] = seedsOf({ quick: 40, soak: soakSeeds });
-/** Longest run of one test, ms. */
+/** The timeout of one test, in ms. */
 export const limitMs = Math.max(120_000, seeds.length * 5_000);
-/** Between two looks at a pool, ms of virtual time. */
+/** The interval between invariant checks, in virtual ms. */
 const watchMs = 500;
 
 /** Runs a simulation for each seed. */
@@ -26,10 +26,10 @@ export async function forEachSeed(run: (seed: number) => Promise<void>): Promise
   }
 }
 
-/** Watches, every half second, what must hold at any time. */
+/** Checks the pool's invariants every half second. */
 export class Watch {
   readonly #pool: Pool;
-  /** What each member saw last of each other one. A restarted member is a new observer. */
+  /** The last record that each member had of each other member. A restarted member is a new observer. */
   readonly #seen = new Map<PoolMember, Map<string, MemberlistMember>>();
 
   constructor(pool: Pool) {
@@ -43,11 +43,11 @@ export class Watch {
     }
   }
 
-  // Called millions of times: no `expect` here.
+  // This runs millions of times, so it avoids the cost of `expect`.
   #check(observer: PoolMember): void {
     const { memberlist, name } = observer;
     const { queuedBroadcasts, healthScore } = memberlist;
-    // One statement a member at most, so the queue cannot outgrow the pool.
+    // The queue holds at most one message per member, so it cannot exceed the pool size.
     if (queuedBroadcasts > this.#pool.members.length)
       throw new Error(`${name} has ${queuedBroadcasts} broadcasts waiting`);
     if (healthScore >= this.#pool.profile.awarenessMax) throw new Error(`${name} has health score ${healthScore}`);
@@ -57,7 +57,7 @@ export class Watch {
       const last = seen.get(member.name);
       if (last === member) continue;
       seen.set(member.name, member);
-      // The dead may be forgotten and begin anew, those that left may be replaced.
+      // The incarnation may restart after a dead member was removed or a member that left was replaced.
       if (last === undefined || last.state === 'dead' || last.state === 'left') continue;
       if (member.address === last.address && member.incarnation < last.incarnation) {
         throw new Error(

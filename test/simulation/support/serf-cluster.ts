@@ -1,4 +1,4 @@
-/** A pool of serf members in one process, on virtual time and a simulated network, all chance from one seed. */
+/** Runs a Serf pool in one process with virtual time and a simulated network. All randomness comes from one seed. */
 import { expect } from 'vitest';
 import {
   createSerf,
@@ -16,7 +16,7 @@ import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 const port = 7946;
-/** Longest time that anything here takes to be known to all, ms of virtual time. */
+/** The maximum time for any change to reach all members, in virtual ms. */
 const settleMs = 120_000;
 
 export interface SimMember {
@@ -45,7 +45,7 @@ export class SerfCluster {
     });
   }
 
-  /** Starts a member; one of the same name before it must be down. It keeps its address and its snapshot. */
+  /** Starts a member. An earlier member of the same name must be down, and its address and snapshot are reused. */
   async start(name: string, options: Partial<SerfOptions> & { readonly address?: string } = {}): Promise<SimMember> {
     const former = this.members.get(name);
     const { address = former?.address ?? `10.0.0.${this.members.size + 1}`, ...rest } = options;
@@ -83,7 +83,7 @@ export class SerfCluster {
     return member;
   }
 
-  /** Starts members `n0`, `n1`, … that join the first of them, and waits until all see all. */
+  /** Starts members `n0`, `n1`, …, joins them through the first one and waits until all are alive everywhere. */
   async startPool(count: number, options: Partial<SerfOptions> = {}): Promise<readonly SimMember[]> {
     const pool: SimMember[] = [];
     for (let i = 0; i < count; i++) {
@@ -101,7 +101,7 @@ export class SerfCluster {
     expect({ joined, errors }).toEqual({ joined: 1, errors: [] });
   }
 
-  /** The machine goes down. */
+  /** Crashes the member's host. */
   crash(member: SimMember): void {
     member.host.crash();
   }
@@ -111,7 +111,7 @@ export class SerfCluster {
     await this.run(member.serf.shutdown());
   }
 
-  /** Waits until each observer gives each subject the status. */
+  /** Waits until every observer reports every subject with the given status. */
   async untilAllSee(
     observers: readonly SimMember[],
     subjects: readonly SimMember[],
@@ -136,7 +136,7 @@ export class SerfCluster {
     }
   }
 
-  /** Lets time pass until the promise settles. */
+  /** Advances virtual time until the promise settles. */
   async run<T>(promise: Promise<T>): Promise<T> {
     let isSettled = false;
     const settle = (): void => {

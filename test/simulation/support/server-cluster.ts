@@ -1,5 +1,5 @@
-// Servers of one datacenter in one process on a virtual clock: everything of a server but its sockets. Calls travel
-// as bytes, disks lose what was not synced, and gossip is a list of members that notices the dead after a while.
+// Runs the servers of one datacenter in one process on a virtual clock, with everything but real sockets. Calls are
+// serialized, disks lose unsynced data in a crash, and gossip is a member list that detects failures after a delay.
 import { decodeShape, encodeShape, type Shape } from '../../../src/codec/index.ts';
 import { consulServerTags } from '../../../src/gossip/index.ts';
 import { type Clock, sleep, type Stream, type Timer } from '../../../src/interfaces/index.ts';
@@ -32,7 +32,7 @@ import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { streamPair } from '../../helpers/stream-pair.ts';
 
-/** As with `raft_multiplier: 1`; entries and messages take the time they take in one rack. */
+/** The timing of `raft_multiplier: 1`. The disk and network latencies below are typical of one rack. */
 export const timing: RaftOptions = {
   heartbeatTimeoutMs: 1000,
   electionTimeoutMs: 1000,
@@ -45,9 +45,9 @@ export const timing: RaftOptions = {
 };
 const delayMs = 5;
 const diskLatencyMs = 2;
-/** How long gossip takes to find somebody dead. */
+/** How long gossip takes to detect a failure. */
 export const suspicionMs = 4_000;
-/** An election and what a client notices of it. */
+/** The upper bound of the outage that a client sees during an election. */
 export const electionMs = 8_000;
 
 const metrics = { count() {}, gauge() {}, sample() {} };
@@ -88,7 +88,7 @@ interface Process {
   readonly store: StateStore;
 }
 
-/** How far virtual time goes while threads get at most so much real time, ms. */
+/** Virtual time advances by the first value for each wait of at most the second value in real time, in ms. */
 const virtualStepMs = 20;
 const realStepMs = 5;
 
@@ -111,7 +111,7 @@ export class ServerCluster {
     this.#expect = options.expect;
   }
 
-  /** As many servers, started at different moments; resolves when one leads and is ready. */
+  /** Starts `expect` servers at staggered times and resolves when a leader is ready. */
   static async start(options: ConstructorParameters<typeof ServerCluster>[0]): Promise<ServerCluster> {
     const cluster = new ServerCluster(options);
     for (let i = 0; i < options.expect; i++) {
@@ -122,7 +122,7 @@ export class ServerCluster {
     return cluster;
   }
 
-  /** A machine that nobody knows yet. */
+  /** Creates a machine that has not joined yet. */
   machine(given: { readonly name?: string; readonly id?: string; readonly address?: string } = {}): Machine {
     const number = this.machines.length + 1;
     const machine: Machine = {
@@ -136,7 +136,7 @@ export class ServerCluster {
     return machine;
   }
 
-  /** Starts the server of a machine; gossip says so to all. */
+  /** Starts the server of a machine and announces it to all members. */
   async join(machine: Machine): Promise<void> {
     const clock = new ProcessClock(this.clock);
     const starting = this.#boot(machine, clock);
@@ -193,7 +193,7 @@ export class ServerCluster {
         members: () => [...this.#members.values()],
         callServer: this.#callerFrom(machine, clock),
         dialSnapshot: (to) => this.#dialSnapshot(to, clock),
-        // oxlint-disable-next-line require-await -- as a gossip pool has it
+        // oxlint-disable-next-line require-await -- the gossip pool interface is async
         forceLeave: async (gone) => {
           const victim = this.machines.findLast((other) => other.name === gone);
           if (victim !== undefined) this.#tell(victim, memberStatus.left);
@@ -204,7 +204,7 @@ export class ServerCluster {
     return { clock, server, node, store };
   }
 
-  /** The process ends without a word, and with it what was not synced. */
+  /** Kills the process, which loses its unsynced data. */
   kill(machine: Machine): void {
     const { process } = machine;
     if (process === undefined) return;
@@ -218,7 +218,7 @@ export class ServerCluster {
     });
   }
 
-  /** The process does nothing until it goes on; its connections stay. */
+  /** Suspends the process until `thaw`. Its connections stay open. */
   freeze(machine: Machine): void {
     this.#frozen.add(machine.address);
     for (const other of this.machines) {
@@ -246,7 +246,7 @@ export class ServerCluster {
     return this.alive.filter((machine) => machine !== this.leader);
   }
 
-  /** Waits until one leads, does its duties, and all others follow it. */
+  /** Waits until a leader has initialized and all other servers follow it. */
   async untilLed(): Promise<Machine> {
     await this.clock.advanceUntil(() => this.#isSettled(), 60_000);
     return this.leader!;
@@ -258,7 +258,7 @@ export class ServerCluster {
     return this.alive.every(({ process }) => process!.node.leaderAddress === `${leader.address}:8300`);
   }
 
-  /** A call as a front door of that server makes it; virtual time goes on until it is answered. */
+  /** Makes a call as that server's HTTP API would, and advances virtual time until it completes. */
   async call<M extends CallName>(
     machine: Machine,
     method: M,
@@ -269,7 +269,7 @@ export class ServerCluster {
     return await this.within(server.caller.call(method, { Datacenter: 'dc1', ...request }), limitMs);
   }
 
-  /** Lets virtual time go on until `work` is done. */
+  /** Advances virtual time until `work` is done. */
   async within<T>(work: Promise<T>, limitMs = 30_000): Promise<T> {
     let isDone = false;
     const settled = work.finally(() => (isDone = true));
@@ -279,7 +279,8 @@ export class ServerCluster {
   }
 
   /**
-   * {@link within} for work that compresses: threads do that in real time, from which virtual time must not run away.
+   * Like {@link within}, for work that compresses data. Compression runs on threads in real time, so virtual time is
+   * throttled.
    */
   async withThreads<T>(work: Promise<T>, limitMs = 30_000): Promise<T> {
     const settled = work.then(
@@ -294,7 +295,7 @@ export class ServerCluster {
     throw new Error(`not done within ${limitMs} ms of virtual time`);
   }
 
-  /** Until all that live have applied the same. */
+  /** Waits until all live servers have applied the same entries. */
   async untilEqual(): Promise<void> {
     await this.clock.advanceUntil(() => {
       const index = this.leader?.process!.node.lastIndex;
@@ -337,8 +338,8 @@ export class ServerCluster {
     for (const { process } of this.machines) process?.server.memberChanged(member);
   }
 
-  /** A connection to the door for snapshots; what is on it moves every now and then. */
-  // oxlint-disable-next-line require-await -- as a dialer has it
+  /** Opens an in-memory connection to a server's snapshot handler. A timer moves the data. */
+  // oxlint-disable-next-line require-await -- the dialer interface is async
   async #dialSnapshot(to: RpcServerAddress, clock: ProcessClock): Promise<Stream> {
     const target = this.machines.findLast(({ address, process }) => address === to.address && process !== undefined);
     if (target === undefined) throw new Error(`dial tcp ${to.address}: connect: connection refused`);
@@ -353,7 +354,10 @@ export class ServerCluster {
     return a;
   }
 
-  /** Calls travel as bytes, for a while; whoever is dead closes, whoever is frozen says nothing. */
+  /**
+   * Returns a caller that serializes and delays calls. A dead server closes the connection, and a frozen one does not
+   * respond.
+   */
   #callerFrom(from: Machine, clock: ProcessClock): CallServer {
     const call = async (
       to: RpcServerAddress,
@@ -398,7 +402,7 @@ export class ServerCluster {
 
 const never = new AbortController().signal;
 
-/** Whether the failure says that nobody knows what became of a write. */
+/** Returns whether the error leaves the outcome of a write unknown. */
 export function isUnclear(error: unknown): boolean {
   return error instanceof CallError && /leadership lost|EOF|deadline/.test(error.message);
 }
