@@ -1,8 +1,7 @@
 /**
- * A client of the agent's HTTP API. It knows how requests travel (address, token, TLS, compression, time limits, error
- * texts) and nothing about what they mean: callers name method, path and query, and get bytes, JSON or a stream.
- *
- * Modules of Node are loaded when they are needed: TLS alone takes as long as a command does without it.
+ * A client for the agent's HTTP API. It handles the transport (address, token, TLS, compression, timeouts and error
+ * messages) and has no endpoint logic. Callers pass a method, path and query, and receive bytes, JSON or a stream.
+ * Node.js modules are loaded lazily, because loading TLS alone takes as long as a whole command without it.
  */
 import type { Agent, IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
@@ -13,18 +12,23 @@ import { goNetError } from './go-net-error.ts';
 import { type LoneAnswer, loneGet } from './simple-get.ts';
 
 /**
- * Longest time for a request that does not block, ms. A server's graceful leave is the slowest honest answer (about 15
- * s); four times that is surely a dead peer.
+ * The timeout of a non-blocking request, in ms. The slowest normal request is a server's graceful leave (about 15 s),
+ * so an agent that takes four times as long is considered dead.
  */
 export const requestTimeoutMs = 60_000;
-/** Largest body that is read into memory, bytes; a KV export of 100,000 average keys fits many times. */
+/**
+ * The maximum size of a buffered response body, in bytes. It is many times the size of a KV export of 100,000 average
+ * keys.
+ */
 const bodyBytesMax = 512 * 1024 * 1024;
-/** Largest error text that is kept, bytes. */
+/** The maximum size of an error response body, in bytes. */
 const errorTextBytesMax = 64 * 1024;
-/** Connections at a time to the one agent we talk to; well below its own limit of 200 a client. */
+/** The maximum number of concurrent connections to the agent, well below the agent's limit of 200 per client. */
 const connectionsMax = 16;
 
-/** Values of query parameters; `true` sends the bare name, `undefined` and `false` nothing, a list repeats the name. */
+/**
+ * Query parameters. `true` sends the name without a value, `undefined` and `false` omit it, and an array repeats it.
+ */
 export type ClientQuery = Readonly<Record<string, string | number | bigint | boolean | readonly string[] | undefined>>;
 
 export interface ClientRequest {
@@ -32,11 +36,14 @@ export interface ClientRequest {
   readonly body?: Uint8Array | string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal | undefined;
-  /** Time for the whole answer, ms; null = no limit. Default {@link requestTimeoutMs}, no limit with `query.index`. */
+  /**
+   * The timeout for the whole response, in ms, or null for none. The default is {@link requestTimeoutMs}, or none if
+   * `query.index` is set.
+   */
   readonly timeoutMs?: number | null;
   /**
-   * A GET with a small answer, and all that the process asks: it goes without Node's HTTP client, which takes as long to
-   * load as the rest of a quick command.
+   * Marks a GET that has a small response and is the only request of the process. It bypasses the Node.js HTTP client,
+   * which takes as long to load as the rest of a quick command takes to run.
    */
   readonly isLone?: true;
 }
@@ -50,11 +57,11 @@ export interface ClientResponse {
 export interface ClientStream {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
-  /** Ends when the agent ends the answer; destroying it hangs up. */
+  /** Ends when the agent ends the response. Destroying it closes the connection. */
   readonly body: Readable;
 }
 
-/** The agent could not be asked or did not answer: `Get "URL": dial tcp …: connect: connection refused`. */
+/** The agent was unreachable or did not respond: `Get "URL": dial tcp …: connect: connection refused`. */
 export class AgentConnectionError extends Error {
   constructor(message: string, options?: { cause?: unknown }) {
     super(message, options);
@@ -62,10 +69,10 @@ export class AgentConnectionError extends Error {
   }
 }
 
-/** The agent answered with another status than 2xx. */
+/** The agent responded with a non-2xx status. */
 export class UnexpectedResponseError extends Error {
   readonly status: number;
-  /** The answer's text as it came. */
+  /** The unmodified response body. */
   readonly text: string;
 
   constructor(status: number, text: string) {
@@ -76,18 +83,18 @@ export class UnexpectedResponseError extends Error {
   }
 }
 
-/** An answer whose head has come. */
+/** A response whose headers have arrived. */
 interface Exchange extends ClientStream {
-  /** Words an error of the body. */
+  /** Converts an error from reading the body into a connection error. */
   readonly fail: (error: unknown) => AgentConnectionError;
-  /** Ends the time limit. */
+  /** Cancels the timeout. */
   readonly done: () => void;
 }
 
 export class AgentClient {
   readonly #options: ClientOptions;
   readonly #clock: Clock;
-  /** Made for the first request that needs it. */
+  /** The connection pool, created on first use. */
   #connections: Agent | undefined;
 
   constructor(options: ClientOptions, clock: Clock) {
@@ -95,16 +102,16 @@ export class AgentClient {
     this.#clock = clock;
   }
 
-  /** Name for messages: `http://10.0.0.1:8500`, `unix:///run/portolan.sock`. */
+  /** The agent's address as shown in messages: `http://10.0.0.1:8500` or `unix:///run/portolan.sock`. */
   get endpoint(): string {
     const { scheme, address, unix } = this.#options;
     return `${unix ? 'unix' : scheme}://${address}`;
   }
 
   /**
-   * Sends one request and reads the whole answer, whatever its status.
-   * @param path absolute and **not** percent-encoded: `/v1/kv/a b`; it is encoded here as Go encodes paths.
-   * @throws AgentConnectionError when there is no answer.
+   * Sends one request and reads the whole response, regardless of its status.
+   * @param path The absolute path, **not** percent-encoded (`/v1/kv/a b`). It is encoded the way Go encodes paths.
+   * @throws AgentConnectionError if there is no response.
    */
   async request(method: string, path: string, options: ClientRequest = {}): Promise<ClientResponse> {
     if (options.isLone) {
@@ -127,7 +134,7 @@ export class AgentClient {
   }
 
   /**
-   * {@link request} for answers that must be 2xx.
+   * Like {@link request}, but requires a 2xx status.
    * @throws UnexpectedResponseError, AgentConnectionError
    */
   async ok(method: string, path: string, options: ClientRequest = {}): Promise<ClientResponse> {
@@ -139,8 +146,8 @@ export class AgentClient {
   }
 
   /**
-   * {@link ok} with the body decoded: integers beyond 2^53 are bigint, objects have no prototype. The shape is the
-   * caller's claim, an empty body is null.
+   * Like {@link ok}, but decodes the body as JSON. Integers beyond 2^53 become bigints, objects have no prototype, and
+   * an empty body becomes null. The result is not validated against `T`.
    */
   async json<T>(method: string, path: string, options: ClientRequest = {}): Promise<T> {
     const { body } = await this.ok(method, path, options);
@@ -148,8 +155,8 @@ export class AgentClient {
   }
 
   /**
-   * Opens an answer that ends when the agent or the caller ends it (monitor, snapshots); no time limit, never
-   * compressed, so that every line arrives when it is written.
+   * Opens a streaming response (monitor, snapshots) that lasts until the agent or the caller ends it. It has no timeout
+   * and is never compressed, so each line arrives as soon as it is written.
    * @throws UnexpectedResponseError, AgentConnectionError
    */
   async stream(method: string, path: string, options: ClientRequest = {}): Promise<ClientStream> {
@@ -177,7 +184,7 @@ export class AgentClient {
     return loneGet(where, this.#target(path, query), all, timeoutMs);
   }
 
-  /** Path and query as they travel. */
+  /** Returns the encoded request target (path and query). */
   #target(path: string, query: ClientQuery = {}): string {
     const { datacenter, namespace } = this.#options;
     const search = encodeQuery({ dc: datacenter, ns: namespace, ...query });
@@ -237,7 +244,7 @@ export class AgentClient {
       return {
         status: response.statusCode ?? 0,
         headers: response.headers,
-        // The reader of the body sees its errors; the callback only keeps them from being thrown twice.
+        // The consumer of the body receives its errors. The empty callback prevents them from being thrown twice.
         body: gzipped
           ? process
               .getBuiltinModule('node:stream')
@@ -289,7 +296,7 @@ function splitAddress(address: string, scheme: 'http' | 'https'): { host: string
   return { host: host === '' ? '127.0.0.1' : host, port: Number(found[2] ?? (scheme === 'https' ? 443 : 80)) };
 }
 
-/** Names sorted, values escaped as Go's `url.Values.Encode`. */
+/** Sorts the names and escapes the values like Go's `url.Values.Encode`. */
 function encodeQuery(query: ClientQuery): string {
   return Object.keys(query)
     .sort()
@@ -306,17 +313,17 @@ function escapeQuery(text: string): string {
   return encodeStrictly(text).replaceAll('%20', '+');
 }
 
-/** Encodes as Go encodes a URL's path: separators and sub-delimiters that a path may hold stay. */
+/** Encodes a URL path like Go, which leaves the separators and sub-delimiters that are valid in a path unescaped. */
 function escapePath(path: string): string {
   return encodeStrictly(path).replaceAll(/%(24|26|2B|2C|2F|3A|3B|3D|40)/g, decodeURIComponent);
 }
 
-/** What the reference program prints as the host of a unix socket: `.%2Fsock`. */
+/** Escapes a Unix socket path the way Consul prints it as the host of a URL: `.%2Fsock`. */
 function escapeHost(path: string): string {
   return encodeStrictly(path).replaceAll(/%(21|24|26|27|28|29|2A|2B|2C|3A|3B|3D|5B|5D|3C|3E|22)/g, decodeURIComponent);
 }
 
-/** Everything but letters, digits and `-_.~`. */
+/** Percent-encodes everything except letters, digits and `-_.~`. */
 function encodeStrictly(text: string): string {
   return encodeURIComponent(text).replaceAll(
     /[!'()*]/g,

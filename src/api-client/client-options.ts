@@ -1,16 +1,15 @@
 /**
- * Which agent to talk to and how. Flags beat the environment, the environment beats defaults, with one exception that
- * clients rely on: a non-empty token file beats every token, even one given by flag. Each variable exists as
- * `PORTOLAN_X` and `CONSUL_X`; ours wins when both are set.
+ * Resolves the address and connection settings of the API client. Flags override environment variables, which override
+ * defaults. Clients rely on one exception: a non-empty token file overrides every other token, even one given by flag.
+ * Each variable exists as `PORTOLAN_X` and `CONSUL_X`, and the former takes precedence.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { decodeText } from '../codec/index.ts';
 
-/** Where an agent listens when nobody says otherwise. */
 const addressDefault = '127.0.0.1:8500';
 
-/** Values of the client flags; undefined or "" = not given. */
+/** The values of the client flags. A flag that was not given is undefined or "". */
 export interface ClientFlags {
   /** `host:port`, `http://…`, `https://…`, `unix://PATH`. */
   readonly httpAddr?: string | undefined;
@@ -25,23 +24,23 @@ export interface ClientFlags {
   readonly namespace?: string | undefined;
 }
 
-/** Certificates as texts (PEM), already read. */
+/** TLS settings, with certificates and keys loaded as PEM text. */
 export interface ClientTls {
-  /** Authorities to trust instead of the system's. */
+  /** The CA certificates to trust instead of the system roots. */
   readonly ca: readonly string[] | undefined;
   readonly cert: string | undefined;
   readonly key: string | undefined;
   readonly serverName: string | undefined;
-  /** false: the server's certificate is not checked. */
+  /** Whether to verify the server's certificate. */
   readonly verify: boolean;
 }
 
 export interface ClientOptions {
   readonly scheme: 'http' | 'https';
-  /** `host[:port]`, or the socket's path when `unix`. */
+  /** `host[:port]`, or the socket path if `unix` is set. */
   readonly address: string;
   readonly unix: boolean;
-  /** "" = none. */
+  /** The ACL token, or "" for none. */
   readonly token: string;
   /** `user:password` for basic authentication. */
   readonly auth: string | undefined;
@@ -52,15 +51,15 @@ export interface ClientOptions {
   readonly tls: ClientTls;
 }
 
-/** The value of `PORTOLAN_name`, else of `CONSUL_name`; empty counts as not set. */
+/** Returns the value of `PORTOLAN_name`, falling back to `CONSUL_name`. An empty value counts as unset. */
 export function clientEnv(env: NodeJS.ProcessEnv, name: string): string | undefined {
   return env[`PORTOLAN_${name}`] || env[`CONSUL_${name}`] || undefined;
 }
 
 /**
- * Settles flags, environment and defaults, and reads the files they name.
- * @throws Error `Error loading token file: open F: no such file or directory`, `Unknown protocol scheme: S`, and for
- *   unreadable certificates or a variable that is no boolean.
+ * Merges flags, environment variables and defaults, and reads the files that they refer to.
+ * @throws Error `Error loading token file: open F: no such file or directory` or `Unknown protocol scheme: S`. It also
+ * throws for an unreadable certificate or an invalid boolean variable.
  */
 export function resolveClientOptions(env: NodeJS.ProcessEnv, flags: ClientFlags = {}): ClientOptions {
   const pick = (flag: string | undefined, name: string): string | undefined => flag || clientEnv(env, name);
@@ -94,7 +93,7 @@ function parseAddress(text: string, ssl: boolean): { scheme: 'http' | 'https'; a
   const prefix = at === -1 ? 'http' : text.slice(0, at);
   const address = at === -1 ? text : text.slice(at + 3);
   switch (prefix) {
-    case 'http': // Does not undo an SSL that was asked for.
+    case 'http': // An `http://` prefix does not override `HTTP_SSL`.
       return { scheme: ssl ? 'https' : 'http', address: withoutSlash(address), unix: false };
     case 'https':
       return { scheme: 'https', address: withoutSlash(address), unix: false };
@@ -105,7 +104,7 @@ function parseAddress(text: string, ssl: boolean): { scheme: 'http' | 'https'; a
   }
 }
 
-/** People paste addresses from browsers. */
+/** Removes a trailing slash, which addresses copied from a browser often have. */
 function withoutSlash(address: string): string {
   return address.endsWith('/') ? address.slice(0, -1) : address;
 }
@@ -153,13 +152,13 @@ function readFor(what: string, path: string): string {
   }
 }
 
-/** A file error as Go words it: `open F: no such file or directory`. */
+/** Formats a file error like Go: `open F: no such file or directory`. */
 export function goFileError(operation: string, path: string, error: unknown): string {
   const code = (error as NodeJS.ErrnoException).code ?? '';
   return `${operation} ${path}: ${errnoTexts[code] ?? (error as Error).message}`;
 }
 
-/** The kernel's words for the codes that a user can meet here. */
+/** The system error messages for the errno codes that a CLI user can encounter. */
 export const errnoTexts: Readonly<Record<string, string>> = {
   EACCES: 'permission denied',
   ECONNREFUSED: 'connection refused',

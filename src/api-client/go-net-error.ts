@@ -1,12 +1,12 @@
 /**
- * Network errors in Go's words. Scripts and people search the output of this program for `connection refused` and `no
- * such host` as the reference program prints them, `dial tcp 127.0.0.1:8500: connect: connection refused`, so Node's
- * own texts do not do.
+ * Formats network errors like Go. Scripts and users search the output for `connection refused` and `no such host` in
+ * the form that Consul prints (`dial tcp 127.0.0.1:8500: connect: connection refused`), so the Node.js messages cannot
+ * be used.
  */
 import { hostPort } from '../lib/index.ts';
 import { errnoTexts } from './client-options.ts';
 
-/** What Node puts on errors of sockets, resolvers and TLS. */
+/** The properties that Node.js sets on socket, resolver and TLS errors. */
 interface NodeNetError extends Error {
   readonly code?: string;
   readonly syscall?: string;
@@ -14,7 +14,7 @@ interface NodeNetError extends Error {
   readonly port?: number;
   readonly hostname?: string;
   readonly reason?: string;
-  /** Of an AggregateError: one for each address tried. */
+  /** Set on an AggregateError, with one error for each address that was tried. */
   readonly errors?: readonly NodeNetError[];
 }
 
@@ -26,18 +26,18 @@ const unknownAuthority = new Set([
   'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
 ]);
 
-/** Alerts of TLS that Go calls otherwise than OpenSSL. */
+/** The TLS alerts that Go names differently from OpenSSL. */
 const alertTexts: Readonly<Record<string, string>> = {
   'unknown ca': 'unknown certificate authority',
   'protocol version': 'protocol version not supported',
 };
 
-/** `error` as Go's HTTP client words it, without the request in front. */
+/** Formats `error` like Go's HTTP client, without the method and URL prefix. */
 export function goNetError(error: unknown): string {
   const found = error as NodeNetError;
   const { code = '', syscall, address, port, hostname } = found.errors?.[0] ?? found;
   const message = found.errors?.[0]?.message ?? found.message;
-  // OpenSSL met letters where a TLS record should begin.
+  // OpenSSL received plain text instead of a TLS record.
   if (/wrong version number|packet length too long/i.test(message)) {
     return 'http: server gave HTTP response to HTTPS client';
   }

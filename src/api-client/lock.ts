@@ -1,44 +1,53 @@
 /**
- * Locks as every client of the reference's library takes them, so that theirs and ours exclude each other: a session
- * with a TTL, and a key acquired with it (one holder), or a list of holders in a key written by compare-and-set (several
- * holders). The flags of a key say which of the two it is; a key of the other kind is never touched.
+ * Distributed locks and semaphores that use the protocol of Consul's Go client library, so that they interoperate with
+ * its locks. Both use a session with a TTL. A lock acquires a key with the session, and a semaphore stores its holders
+ * in a key that it updates by compare-and-set. The key's flags identify the kind, and a key of the other kind is never
+ * modified.
  */
 import { parseGoJson } from '../codec/index.ts';
 import { type Clock, sleep } from '../interfaces/index.ts';
 import { trimTrailing } from '../lib/index.ts';
 import { type AgentClient, type ClientQuery, UnexpectedResponseError } from './agent-client.ts';
 
-/** Flags of a key that is a lock, and of one that is a semaphore; fixed by the reference's library. */
+/** The KV flags that mark a key as a lock or a semaphore, as defined by Consul's client library. */
 const lockFlags = 0x2d_dc_cb_c0_58_a5_0c_18n;
 const semaphoreFlags = 0xe0_f6_9a_2b_aa_41_4d_e0n;
-/** Life of the session without renewal, ms; the servers' shortest is 10 s. */
+/** The session TTL, in ms. The servers' minimum is 10 s. */
 const sessionTtlMs = 15_000;
-/** Longest time one question for a change waits, ms. */
+/** The maximum wait of one blocking query, in ms. */
 const waitMs = 15_000;
-/** Pause before the next attempt when nobody holds the lock and it still cannot be had (lock delay), ms. */
+/** The retry delay when the lock is free but cannot be acquired because of the lock delay, in ms. */
 const retryMs = 5000;
-/** Pause between attempts to see whether the lock is still ours, ms. */
+/** The retry delay after a failed check of whether the lock is still held, in ms. */
 const monitorRetryMs = 1000;
-/** A holder list is small; more attempts to leave it than this mean that something else is wrong. */
+/**
+ * The maximum number of attempts to release a semaphore. The holder list is small, so more conflicts indicate another
+ * problem.
+ */
 const releaseAttemptsMax = 100;
 
 export interface LockOptions {
-  /** Below which the lock's keys are, without slash at the end. */
+  /** The KV prefix of the lock's keys, without a trailing slash. */
   readonly prefix: string;
-  /** Holders at a time. */
+  /** The maximum number of concurrent holders. */
   readonly limit: number;
   readonly sessionName: string;
-  /** Attempts to ask again when the servers cannot say whether the lock is still held. */
+  /** The number of retries when the query that monitors the held lock fails. */
   readonly monitorRetries: number;
 }
 
-/** A lock that is held. */
 export interface HeldLock {
-  /** Settles when the lock is lost; never rejects. */
+  /** Resolves when the lock is lost. It never rejects. */
   readonly lost: Promise<void>;
-  /** Gives the lock back. @throws Error `Lock not held` when it was lost. */
+  /**
+   * Releases the lock.
+   * @throws Error `Lock not held` if the lock was lost.
+   */
   release(): Promise<void>;
-  /** Deletes the key that nobody needs any more. @returns false when others hold or want it. */
+  /**
+   * Deletes the lock key if it is unused.
+   * @returns false if another client holds or is acquiring the lock.
+   */
   cleanup(): Promise<boolean>;
 }
 
@@ -50,22 +59,22 @@ interface Entry {
   readonly ModifyIndex: number | bigint;
 }
 
-/** Entries and the index to wait on. */
+/** KV entries and the index for the next blocking query. */
 interface Read {
   readonly entries: readonly Entry[];
   readonly index: string;
 }
 
-/** Key that is the lock itself. */
+/** Returns the key that stores the lock. */
 export function lockKey(prefix: string): string {
   return `${trimTrailing(prefix, '/')}/.lock`.replace(/^\/+/, '');
 }
 
 /**
- * Waits until the lock is ours.
- * @param signal ends the wait.
- * @returns undefined when the wait was ended.
- * @throws Error when a key is used for something else, and what the client throws.
+ * Waits until the lock is acquired.
+ * @param signal Cancels the wait.
+ * @returns undefined if the wait was cancelled.
+ * @throws Error if the key is used for another purpose or a request fails.
  */
 export async function acquireLock(
   client: AgentClient,
@@ -129,7 +138,9 @@ function hold(clock: Clock, options: LockOptions, session: Session, protocol: Pr
 interface State {
   readonly held: boolean;
   readonly index: string;
-  /** Nobody holds it, but it could not be had: wait a little instead of for a change. */
+  /**
+   * The lock is free but could not be acquired, so the caller retries after a delay instead of waiting for a change.
+   */
   readonly pause?: boolean;
 }
 
@@ -176,7 +187,7 @@ function lockProtocol(client: AgentClient, { prefix }: LockOptions, session: str
   };
 }
 
-/** What the key of a semaphore holds. */
+/** The value of a semaphore key. */
 interface Holders {
   readonly Limit: number;
   readonly Holders: Readonly<Record<string, boolean>>;
@@ -186,7 +197,7 @@ function semaphoreProtocol(client: AgentClient, { prefix, limit }: LockOptions, 
   const key = lockKey(prefix);
   const folder = key.slice(0, -'.lock'.length);
   const contender = `${folder}${session}`;
-  /** Holders whose sessions live, and the version of the key they stand in. */
+  /** Reads the holders whose sessions are alive, and the modify index of the semaphore key. */
   const read = async (from: string, signal?: AbortSignal) => {
     const { entries, index } = await readKeys(
       client,
@@ -220,7 +231,7 @@ function semaphoreProtocol(client: AgentClient, { prefix, limit }: LockOptions, 
       const { holders, version, index } = await read(from, signal);
       if (holders.includes(session)) return { held: true, index };
       if (holders.length >= limit) return { held: false, index };
-      // Lost against another writer: look again at once.
+      // If another writer wins the compare-and-set, index "0" makes the next read return immediately.
       return { held: await write([...holders, session], version), index: '0' };
     },
     async look(from, signal) {
@@ -283,13 +294,13 @@ class Session {
         await sleep(clock, sessionTtlMs / 2, signal);
         await this.#client.ok('PUT', `/v1/session/renew/${this.id}`, { signal });
       } catch {
-        // An expired session shows as a lost lock; anything else mends itself or becomes that.
+        // An expired session is detected as a lost lock. Any other error is transient or leads to expiry.
       }
     }
   }
 }
 
-/** Asks for a change after `index`, or at once for "0". */
+/** Returns the parameters of a blocking query after `index`, or of a non-blocking query for "0". */
 function waitFor(index: string): ClientQuery {
   return index === '0' ? {} : { index, wait: `${waitMs}ms` };
 }

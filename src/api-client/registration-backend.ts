@@ -1,8 +1,7 @@
 /**
- * Where the registrator keeps its services when the agent is a foreign one: the HTTP API of any Consul agent. Every
- * request here may be sent twice without harm, so one that dies with its connection is sent once more at once — a kept
- * connection that the agent has closed meanwhile looks just like that; everything slower is for the reconciler to
- * retry.
+ * A registrator backend that registers services with an external Consul-compatible agent over HTTP. All requests are
+ * idempotent, so a request whose connection is reset is retried once immediately. This covers keep-alive connections
+ * that the agent has closed. The reconciler handles all other retries.
  */
 import { encodeGoJson } from '../codec/index.ts';
 import {
@@ -15,15 +14,18 @@ import type { HeldService, RegistrationBackend } from '../registrator/index.ts';
 import { type AgentClient, AgentConnectionError, type ClientRequest, UnexpectedResponseError } from './agent-client.ts';
 import { serviceRegistrationBody } from './service-registration.ts';
 
-/** Time for one request, ms; an agent answers these from memory. */
+/** The timeout of one request, in ms. The agent serves these requests from memory. */
 const registrationTimeoutMs = 10_000;
-/** Answers of a proxy whose agent is away: nobody refused anything. */
+/**
+ * The statuses that a proxy returns when the agent is unreachable. They do not mean that the agent rejected the
+ * request.
+ */
 const gatewayStatuses: ReadonlySet<number> = new Set([502, 503, 504]);
 
-/** Terms of a filter; with more, the whole list is requested. */
+/** The maximum number of filter terms. With more terms, the whole list is requested. */
 const filterTermsMax = 8;
 
-/** The agent answered and refused; its own text is the message. */
+/** The agent rejected the request. The message is the agent's response body. */
 export class RegistrationRefusedError extends Error {
   readonly statusCode: number;
 
@@ -34,7 +36,7 @@ export class RegistrationRefusedError extends Error {
   }
 }
 
-/** A backend over `client`; closing the client is the caller's. */
+/** Creates a backend that uses `client`. The caller must close the client. */
 export function createHttpBackend(client: AgentClient): RegistrationBackend {
   const call = async <T>(signal: AbortSignal | undefined, send: (options: ClientRequest) => Promise<T>): Promise<T> => {
     const options: ClientRequest = { signal, timeoutMs: registrationTimeoutMs };
@@ -100,7 +102,7 @@ export function createHttpBackend(client: AgentClient): RegistrationBackend {
     },
 
     async setCheckStatus(checkId, status, output, signal) {
-      // In the body, because an output in the query would outgrow what servers take as a request's head.
+      // The output is sent in the body, because in the query it could exceed the server's header size limit.
       await put(`/v1/agent/check/update/${checkId}`, signal, {
         body: encodeGoJson({ Status: status, Output: output }),
       });
@@ -138,7 +140,7 @@ function heldServices(
       port: service.Port,
       ...besides(service),
       tags: service.Tags ?? [],
-      // Decoded objects have no prototype; a plain one compares as everybody expects.
+      // Decoded objects have no prototype. The copy is a plain object, so that deep comparisons work as expected.
       meta: { ...service.Meta },
       checks: new Map(
         own
@@ -150,7 +152,10 @@ function heldServices(
   return held;
 }
 
-/** Consul writes the address of a service itself into the tagged addresses of its family, which says nothing new. */
+/**
+ * Returns the service's additional IPv6 address. Consul copies the main address into the tagged addresses of its
+ * family, so that copy is ignored.
+ */
 function besides({ Address: address, TaggedAddresses: tagged }: NodeService): Pick<HeldService, 'besides'> {
   const six = tagged?.lan_ipv6?.Address;
   return six === undefined || six === address ? {} : { besides: six };

@@ -1,26 +1,25 @@
 /**
- * Remote execution, the side of the one who asks: a session of its own, the command in a folder of the KV store that
- * belongs to the session, and an event that tells the agents. What they write into the folder is the news this gives:
- * an acknowledgement, output, signs of life, the exit code. With the session the folder goes, whatever happens to us.
+ * The initiator's side of remote execution. It creates a session, stores the job in a KV folder that belongs to the
+ * session, and fires an event to notify the agents. The agents write acknowledgements, output, heartbeats and exit
+ * codes into the folder. The keys are deleted with the session, even if this process crashes.
  */
 import { parseGoJson } from '../codec/index.ts';
 import { type Clock, sleep } from '../interfaces/index.ts';
 import { trimTrailing } from '../lib/index.ts';
 import { type AgentClient, UnexpectedResponseError } from './agent-client.ts';
 
-/** Name of the event. */
 const eventName = '_rexec';
-/** Life of the session without renewal and time between renewals, ms. */
+/** The session TTL and the renewal interval, in ms. */
 const sessionTtlMs = 15_000;
 const renewMs = 5000;
 
 export interface RemoteJob {
-  /** For a shell; "" when there are words or a script. */
+  /** The shell command, or "" if `args` or `script` is set. */
   readonly command: string;
-  /** For no shell. */
+  /** The program and its arguments, run without a shell. */
   readonly args: readonly string[];
   readonly script: Uint8Array;
-  /** Silence after which an agent gives a sign of life, and for which its end is waited for, ms. */
+  /** The heartbeat interval of an agent without output, which is also the time to wait for its next message, in ms. */
   readonly waitMs: number;
 }
 
@@ -37,7 +36,7 @@ export type RemoteNews =
 
 const newsOrder: Readonly<Record<RemoteNews['kind'], number>> = { acknowledged: 0, alive: 1, output: 1, exit: 2 };
 
-/** A session and the folder that belongs to it. */
+/** One remote execution, consisting of a session and its KV folder. */
 export class RemoteExecution {
   readonly session: string;
   readonly #agent: AgentClient;
@@ -52,10 +51,10 @@ export class RemoteExecution {
   }
 
   /**
-   * Makes the session; it renews itself until {@link destroy}.
-   * @param via our own node and datacenter, when the command is for another datacenter: there the session must belong
-   *   to a node of that one.
-   * @throws what the client throws.
+   * Creates the session, which is renewed until {@link destroy} is called.
+   * @param via The local node and datacenter, if the command targets another datacenter. The session must then belong
+   * to a node in the target datacenter.
+   * @throws Error if a request fails.
    */
   static async begin(
     agent: AgentClient,
@@ -88,12 +87,12 @@ export class RemoteExecution {
         await sleep(clock, renewMs, signal);
         await this.#agent.ok('PUT', `/v1/session/renew/${this.session}`, { signal });
       } catch {
-        // An expired session shows as results that stop; anything else mends itself or becomes that.
+        // An expired session is detected when results stop arriving. Any other error is transient or leads to expiry.
       }
     }
   }
 
-  /** Puts the job into the folder. */
+  /** Stores the job in the KV folder. */
   async upload({ command, args, script, waitMs }: RemoteJob): Promise<void> {
     const body = JSON.stringify({
       ...(command !== '' && { Command: command }),
@@ -106,7 +105,10 @@ export class RemoteExecution {
     if (answer.toString('utf8').trim() !== 'true') throw new Error('failed to acquire key');
   }
 
-  /** Tells the agents. @returns the ID of the event. */
+  /**
+   * Fires the event that notifies the agents.
+   * @returns the event ID.
+   */
   async fire({ node, service, tag }: RemoteFilters): Promise<string> {
     const { ID } = await this.#agent.json<{ readonly ID: string }>('PUT', `/v1/event/fire/${eventName}`, {
       query: { ...(node && { node }), ...(service && { service }), ...(tag && { tag }) },
@@ -116,8 +118,8 @@ export class RemoteExecution {
   }
 
   /**
-   * What the agents have written since the last time, waiting for something up to `waitMs`.
-   * @returns the news, and the index to wait after.
+   * Reads what the agents have written since the previous call, waiting up to `waitMs` for a change.
+   * @returns the new events and the index for the next call.
    */
   async results(
     index: string,
@@ -138,7 +140,7 @@ export class RemoteExecution {
       const one = await this.#read(key, key.slice(folder.length));
       if (one !== undefined) news.push(one);
     }
-    // Keys come by name, but what a command said comes before how it ended.
+    // Keys are listed alphabetically, but a command's output must precede its exit code.
     news.sort((a, b) => newsOrder[a.kind] - newsOrder[b.kind]);
     return { news, index: String(headers['x-consul-index'] ?? '') };
   }
@@ -153,7 +155,7 @@ export class RemoteExecution {
     return body.length === 0 ? { kind: 'alive', node } : { kind: 'output', node, output: body };
   }
 
-  /** Ends the session, so that nobody can write any more, and then deletes what is there. */
+  /** Destroys the session to stop further writes, and then deletes the folder. */
   async destroy(): Promise<void> {
     this.#renewals.abort();
     await this.#agent.ok('PUT', `/v1/session/destroy/${this.session}`).catch(() => undefined);
@@ -161,7 +163,7 @@ export class RemoteExecution {
   }
 }
 
-/** Name of a server of the datacenter that is asked. */
+/** Returns the node name of a healthy server in the target datacenter. */
 async function aServer(agent: AgentClient): Promise<string> {
   try {
     const servers = await agent.json<readonly { readonly Node: { readonly Node: string } }[]>(

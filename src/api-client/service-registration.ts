@@ -1,11 +1,11 @@
 /**
- * The body of `PUT /v1/agent/service/register` for a definition: wire names, durations as Go text. What the definition
- * leaves open is left out, so that the agent's own defaults apply.
+ * Builds the body of `PUT /v1/agent/service/register` from a service definition, with wire field names and Go duration
+ * strings. Unset fields are omitted, so that the agent's defaults apply.
  */
 import { encodeGoJson, formatGoDurationMs } from '../codec/index.ts';
 import type { CheckDefinition, ServiceDefinition, SidecarDefinition } from '../model/index.ts';
 
-/** The registration as JSON text. */
+/** Returns the registration as JSON text. */
 export function serviceRegistrationBody(definition: ServiceDefinition): string {
   return encodeGoJson(serviceFields(definition));
 }

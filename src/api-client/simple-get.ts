@@ -1,27 +1,28 @@
 /**
- * A single small GET over a socket. Node's HTTP client takes longer to load than a quick command needs for everything
- * else, so commands that machines run every few seconds ask this way. It speaks HTTP/1.0: the answer comes in one piece
- * and ends with its connection. Whatever is out of the ordinary is for the HTTP client, which also has the words for it.
+ * Sends a single small GET over a raw socket. The Node.js HTTP client takes longer to load than the rest of a quick
+ * command takes to run, so commands that scripts run every few seconds use this instead. It uses HTTP/1.0, so the
+ * response is not chunked and ends when the connection closes. In any unusual case the caller falls back to the full
+ * HTTP client, which also produces the error messages.
  */
 
 type Where = { readonly host: string; readonly port: number } | { readonly path: string };
 
 export interface LoneAnswer {
   readonly status: number;
-  /** Names in small letters. */
+  /** The header names are lowercase. */
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Buffer;
 }
 
-/** Largest answer that is read, bytes: small ones are meant. */
+/** The maximum response size, in bytes. This module is only meant for small responses. */
 const answerBytesMax = 1024 * 1024;
-/** What cannot stand in a line of a request's head. */
+/** Matches characters that are invalid in a request line or header. */
 const notInLine = /[^\t\u0020-\u007e\u0080-\u00ff]/;
 
 /**
- * @param target path and query, encoded.
- * @param timeoutMs for the whole answer.
- * @returns undefined when there is no plain, whole answer in time.
+ * @param target The encoded path and query.
+ * @param timeoutMs The timeout for the whole response.
+ * @returns undefined unless a complete, unencoded response arrives in time.
  */
 export async function loneGet(
   where: Where,

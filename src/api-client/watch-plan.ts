@@ -1,18 +1,18 @@
 /**
- * Watches: one question of the API asked again and again as a blocking query, and whoever waits told when the answer is
- * another one. `portolan watch` and the `watches` of the configuration mean the same by it, so the question, the
- * comparison and the retries live here, and what happens on a change is the caller's.
+ * Runs watches, which repeat a blocking query and notify the caller when the result changes. `portolan watch` and the
+ * `watches` configuration key share the queries, change detection and retries in this file. The caller decides how to
+ * handle a change.
  */
 import { encodeGoJson, parseGoJson } from '../codec/index.ts';
 import { type Clock, sleep } from '../interfaces/index.ts';
 import { shownEmptyCheckDefinition } from '../model/index.ts';
 import type { AgentClient, ClientQuery } from './agent-client.ts';
 
-/** Pause after the first failed question and the longest one, ms; it grows with the square of failures. */
+/** The initial and the maximum retry delay, in ms. The delay grows with the square of the number of failures. */
 const retryMs = 5000;
 const retryMsMax = 180_000;
 
-/** What is watched; "" and empty lists mean not given. */
+/** The parameters of a watch. An unset parameter is "" or an empty array. */
 export interface WatchSubject {
   readonly type: string;
   readonly key: string;
@@ -24,7 +24,7 @@ export interface WatchSubject {
   readonly name: string;
 }
 
-/** What is asked for, and what of the answer is shown. */
+/** The request of a watch, and the function that extracts the handler's data from the response. */
 export interface WatchPlan {
   readonly path: string;
   readonly query: ClientQuery;
@@ -32,9 +32,9 @@ export interface WatchPlan {
 }
 
 export interface WatchAnswer {
-  /** null while a key does not exist. */
+  /** The result, which is null while a watched key does not exist. */
   readonly data: unknown;
-  /** As the header has it; "" for answers without one. */
+  /** The `X-Consul-Index` header, or "" if the response has none. */
   readonly index: string;
 }
 
@@ -95,7 +95,7 @@ interface Pair {
   readonly Session?: string;
 }
 
-/** Entries with their fields in the order, and with the empty session, that handlers know. */
+/** Returns KV entries in the form that watch handlers expect, with a fixed field order and `Session` always present. */
 function pairs(entries: unknown): readonly Pair[] {
   return ((entries ?? []) as readonly Pair[]).map(
     ({ Key, CreateIndex, ModifyIndex, LockIndex, Flags, Value, Session = '' }) => ({
@@ -110,7 +110,10 @@ function pairs(entries: unknown): readonly Pair[] {
   );
 }
 
-/** Asks once. @throws Error for a refusal, AgentConnectionError */
+/**
+ * Runs the watch's query once.
+ * @throws Error for an error response, or AgentConnectionError.
+ */
 export async function askWatch(
   agent: AgentClient,
   { path, query, pick }: WatchPlan,
@@ -119,7 +122,7 @@ export async function askWatch(
 ): Promise<WatchAnswer> {
   const { status, headers, body } = await agent.request('GET', path, { query: { ...query, ...how }, signal });
   const index = String(headers['x-consul-index'] ?? '');
-  // A key that does not exist is an answer.
+  // A missing key is a valid result.
   if (status === 404 && path.startsWith('/v1/kv/')) return { data: null, index };
   if (status !== 200) throw new Error(`Unexpected response code: ${status} (${body.toString('utf8')})`);
   return { data: pick(parseGoJson(body)), index };
@@ -127,15 +130,15 @@ export async function askWatch(
 
 export interface WatchEvents {
   /**
-   * The answer is another one than before. The next question waits for this to settle; what it throws ends the watch.
-   * @param json the data as one line of JSON.
+   * Called when the result changes. The next query waits for the returned promise, and a rejection ends the watch.
+   * @param json The data as one line of JSON.
    */
   onChange(json: string, index: string): Promise<void>;
-  /** A question failed; it is asked again after `pauseMs`. */
+  /** Called when a query fails. The query is retried after `pauseMs`. */
   onError(error: Error, pauseMs: number): void;
 }
 
-/** Asks until `signal` is aborted or {@link WatchEvents.onChange} throws. */
+/** Repeats the query until `signal` is aborted or {@link WatchEvents.onChange} throws. */
 export async function followWatch(
   agent: AgentClient,
   clock: Clock,
@@ -158,11 +161,11 @@ export async function followWatch(
       const pauseMs = Math.min(retryMs * failures ** 2, retryMsMax);
       events.onError(error as Error, pauseMs);
       await sleep(clock, pauseMs, signal).catch(() => undefined);
-      // What was missed meanwhile is told at once.
+      // The next query does not block, so that missed changes are reported immediately.
       index = '';
       continue;
     }
-    // Indexes begin anew when the servers' state did.
+    // The index goes backwards if the servers' state was reset.
     index = BigInt(answer.index || 0) < BigInt(index || 0) ? '' : answer.index;
     const json = encodeGoJson(answer.data);
     if (json === shown) continue;
