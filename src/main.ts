@@ -1,4 +1,5 @@
-// The first code of the process, and all that V8 compiles anew at each start: the rest comes back compiled (chunk-loader.ts).
+// The entry point of the process. V8 compiles only this file at each start, and the rest is loaded from the code cache
+// (chunk-loader.ts).
 import { partFor } from './cli/entry-points/index.ts';
 import { keepCompiled } from './platform/runtime/chunk-loader.ts';
 

@@ -1,6 +1,6 @@
 /**
- * The table of commands. A command's name has up to three words; the longest name that fits wins, so `registrator` and
- * `registrator explain` live side by side. What comes before the last word is a group.
+ * The table of all commands. A command name has up to three words and the longest match wins, so `registrator` and
+ * `registrator explain` can coexist. The words before the last one name a group.
  */
 import type { Command } from './command.ts';
 import { aclAuthMethod } from './commands/acl-auth-method.ts';
@@ -149,7 +149,7 @@ const commands: readonly Command[] = [
   watch,
 ];
 
-/** First words that are no commands themselves. */
+/** Command groups, which are name prefixes that are not commands themselves. */
 const groups: Readonly<Record<string, { readonly summary: string; readonly description: string }>> = {
   acl: {
     summary: 'Manage tokens, policies and logins',
@@ -210,10 +210,10 @@ export type Found =
   | { readonly kind: 'group'; readonly help: string; readonly hint: string }
   | { readonly kind: 'unknown'; readonly hint: string };
 
-/** Most words a command's name has. */
+/** The maximum number of words in a command name. */
 const nameWordsMax = 3;
 
-/** What the words of a command line mean. */
+/** Finds the command or group that a command line refers to. */
 export function findCommand(argv: readonly string[]): Found {
   for (let words = Math.min(nameWordsMax, argv.length); words > 0; words--) {
     const name = argv.slice(0, words).join(' ');
@@ -224,7 +224,7 @@ export function findCommand(argv: readonly string[]): Found {
   return { kind: 'unknown', hint: hintFor('', argv[0]) };
 }
 
-/** What the word behind `group` may have been meant to be; "" when nothing is near. */
+/** Returns a "Did you mean" hint for the unknown word after `group`, or "" if no subcommand is similar. */
 function hintFor(group: string, word: string | undefined): string {
   if (word === undefined || word.startsWith('-')) return '';
   const meant = suggestion(
@@ -234,7 +234,7 @@ function hintFor(group: string, word: string | undefined): string {
   return meant === undefined ? '' : `\nDid you mean "portolan ${group === '' ? '' : `${group} `}${meant}"?\n`;
 }
 
-/** What may follow each command and group, for completion. */
+/** Returns the subcommands and flags of each command and group, for shell completion. */
 export function completionNodes(): readonly CompletionNode[] {
   const names = new Set(['', ...Object.keys(groups), ...commands.map(({ name }) => name)]);
   return [...names].sort().map((name) => ({
@@ -256,7 +256,7 @@ function groupHelp(name: string): string {
   ].join('\n');
 }
 
-/** What may follow `group` ("" = the program), with summaries, by name. */
+/** Returns the subcommands of `group` ("" for the top level) with their summaries, sorted by name. */
 function subcommands(group: string): readonly (readonly [string, string])[] {
   const prefix = group === '' ? '' : `${group} `;
   return [
@@ -268,7 +268,7 @@ function subcommands(group: string): readonly (readonly [string, string])[] {
     .sort(([a], [b]) => (a < b ? -1 : 1));
 }
 
-/** What is printed when nobody says what to do. */
+/** Returns the help that is printed when no command is given. */
 export function overview(): string {
   return [
     'Usage: portolan [--version] [--help] <command> [<args>]',

@@ -1,7 +1,7 @@
 /**
- * What a command is: a name, flags in a table, help made from that table, and a function that returns the exit code.
- * Commands print through their context and throw {@link CliError} for everything the user can mend, so each of them
- * runs in a test without a process around it.
+ * Defines CLI commands. A command has a name, a table of flags, help generated from that table, and a function that
+ * returns the exit code. Commands print through their context and throw {@link CliError} for errors that the user can
+ * fix, so tests can run them in-process.
  */
 import { AgentClient, resolveClientOptions } from '../api-client/index.ts';
 import { FlagError, type FlagKind, type FlagTable, type FlagValues, parseFlags } from '../config/index.ts';
@@ -12,11 +12,13 @@ import { wrap } from './terminal-text.ts';
 
 export interface CliOutput {
   write(data: string | Uint8Array): unknown;
-  /** By which a child can write to the same place itself. */
+  /** The file descriptor, which lets a child process write to the same output directly. */
   readonly descriptor?: number;
 }
 
-/** The world of one invocation; `process-main.ts` gives the process's, tests give their own. */
+/**
+ * The streams, environment and signals of one invocation. `process-main.ts` passes the real ones and tests pass fakes.
+ */
 export interface CliIo {
   readonly stdin: AsyncIterable<Uint8Array | string>;
   readonly stdout: CliOutput;
@@ -26,15 +28,15 @@ export interface CliIo {
   readonly env: NodeJS.ProcessEnv;
   /** Whether stdout is a terminal. */
   readonly isTTY: boolean;
-  /** The terminal, when stdout is one. */
+  /** The terminal, if stdout is a TTY. */
   readonly terminal?: Terminal | undefined;
-  /** Calls back for SIGINT and SIGTERM instead of dying, until the returned function is called. */
+  /** Calls `callback` on SIGINT and SIGTERM instead of exiting, until the returned function is called. */
   onSignal(callback: (signal: NodeJS.Signals) => void): () => void;
 }
 
 /** What the commands need from the rest of the program. */
 export interface CliDependencies {
-  /** Runs the agent with the words after `agent`; resolves with the exit code. */
+  /** Runs the agent with the arguments after `agent` and resolves with the exit code. */
   readonly runAgent: (argv: readonly string[], io: CliIo) => Promise<number>;
   readonly version: VersionInfo;
 }
@@ -42,16 +44,16 @@ export interface CliDependencies {
 export interface VersionInfo {
   /** Portolan's own version, `0.1.0`. */
   readonly version: string;
-  /** Commit it was built from, "" when unknown. */
+  /** The commit of this build, or "" if unknown. */
   readonly revision: string;
   /** The Consul version whose behaviour is matched, `1.8.7`. */
   readonly consul: string;
 }
 
-/** Ends a command: the message goes to stderr as it is. */
+/** Ends a command with an error. The message is printed to stderr unchanged. */
 export class CliError extends Error {
   readonly exitCode: number;
-  /** Print the command's help behind the message. */
+  /** Whether to print the command's help after the message. */
   readonly usage: boolean;
 
   constructor(message: string, { exitCode = 1, usage = false, cause }: CliErrorOptions = {}) {
@@ -71,9 +73,9 @@ interface CliErrorOptions {
 export interface FlagSpec {
   readonly kind: FlagKind;
   readonly help: string;
-  /** What stands for the value in the help: `ADDR` in `-http-addr=ADDR`. */
+  /** The placeholder for the value in the help, such as `ADDR` in `-http-addr=ADDR`. */
   readonly value?: string;
-  /** Says how to reach the agent, not what to do: stands last in the help. */
+  /** Marks a flag that configures the connection to the agent. Such flags are listed last in the help. */
   readonly isForConnection?: true;
 }
 export type FlagSpecs = Readonly<Record<string, FlagSpec>>;
@@ -83,30 +85,30 @@ export interface CommandContext<S extends FlagSpecs> {
   readonly io: CliIo;
   readonly dependencies: CliDependencies;
   readonly values: ValuesOf<S>;
-  /** The words after the flags. */
+  /** The positional arguments after the flags. */
   readonly args: readonly string[];
   readonly help: string;
-  /** Whether to colour what goes to stdout. */
+  /** Whether to colour stdout. */
   readonly color: boolean;
   /** Writes a line to stdout. */
   readonly out: (line: string) => void;
   /** Writes a line to stderr. */
   readonly warn: (line: string) => void;
-  /** The agent that the client flags and the environment name; closed when the command ends. */
+  /** Returns the API client that the flags and the environment configure. It is closed when the command ends. */
   readonly client: () => AgentClient;
 }
 
 export interface CommandDefinition<S extends FlagSpecs> {
-  /** As typed: `kv get`. */
+  /** The name as the user types it, such as `kv get`. */
   readonly name: string;
-  /** What may follow the flags, for the usage line: `[KEY_OR_PREFIX]`. */
+  /** The positional arguments in the usage line, such as `[KEY_OR_PREFIX]`. */
   readonly operands?: string;
   /** One line for lists of commands. */
   readonly summary: string;
   /** Paragraphs for the help. */
   readonly description: readonly string[];
   readonly flags: S;
-  /** Exit code for a command line that does not parse. */
+  /** The exit code for invalid flags. */
   readonly usageExitCode?: number;
   run(context: CommandContext<S>): Promise<number> | number;
 }
@@ -115,15 +117,15 @@ export interface Command {
   readonly name: string;
   readonly summary: string;
   readonly help: string;
-  /** For completion, by name. */
+  /** The flags for shell completion, sorted by name. */
   readonly flags: readonly { readonly name: string; readonly help: string }[];
-  /** Runs with the words after the name; resolves with the exit code. */
+  /** Runs the command with the arguments after its name and resolves with the exit code. */
   execute(argv: readonly string[], io: CliIo, dependencies: CliDependencies): Promise<number>;
 }
 
 /**
- * For time limits of requests, which may be off by a little: the agent's clock, and `performance`, each load a module of
- * Node to be exact.
+ * A lightweight clock for request timeouts, which need not be exact. The agent's clock and `performance` would each
+ * load another Node.js module.
  */
 const limitClock: Clock = {
   monotonicMs: () => process.uptime() * 1_000,
@@ -134,14 +136,14 @@ const limitClock: Clock = {
   },
 };
 
-/** Any long time: the timer does nothing, ms. */
+/** The interval of the no-op timer that keeps the process alive, in ms. Any large value works. */
 const keepAliveMs = 60_000;
 
-/** Makes a command of its definition. */
+/** Creates a command from its definition. */
 export function command<const S extends FlagSpecs>(definition: CommandDefinition<S>): Command {
   const { name, summary, flags, usageExitCode = 1 } = definition;
   const table = Object.fromEntries(Object.entries(flags).map(([flag, { kind }]) => [flag, kind])) satisfies FlagTable;
-  // Made when somebody asks for it: most who run a command do not.
+  // The help is built lazily, because most invocations do not need it.
   let text: string | undefined;
   const help = (): string => (text ??= helpOf(definition));
   return {
@@ -159,7 +161,7 @@ export function command<const S extends FlagSpecs>(definition: CommandDefinition
         return 0;
       }
       let client: AgentClient | undefined;
-      // Timers of the system clock do not keep the process alive; a command that waits does.
+      // The system clock's timers are unreferenced, so this interval keeps the process alive while a command waits.
       const alive = setInterval(() => undefined, keepAliveMs);
       try {
         const { values, args } = parseFlags(table, argv);
@@ -192,7 +194,7 @@ export function command<const S extends FlagSpecs>(definition: CommandDefinition
   };
 }
 
-/** The reference program looks for a wish for help anywhere before `--`. */
+/** Like Consul, accepts a help flag anywhere before `--`. */
 export function asksForHelp(argv: readonly string[]): boolean {
   const end = argv.indexOf('--');
   return (end === -1 ? argv : argv.slice(0, end)).some((word) => ['-h', '-help', '--help'].includes(word));
@@ -218,7 +220,7 @@ function openClient(env: NodeJS.ProcessEnv, values: Readonly<Record<string, stri
   }
 }
 
-/** Waits for `work`; an error of the agent or the network ends the command as `prefix: what happened`. */
+/** Awaits `work` and converts a rejection into a {@link CliError} with the message `prefix: reason`. */
 export async function attempt<T>(prefix: string, work: Promise<T>): Promise<T> {
   try {
     return await work;
@@ -227,7 +229,7 @@ export async function attempt<T>(prefix: string, work: Promise<T>): Promise<T> {
   }
 }
 
-/** The result of `read`; what it throws ends the command with its message. */
+/** Returns the result of `read` and converts an exception into a {@link CliError} with the same message. */
 export function settle<T>(read: () => T): T {
   try {
     return read();
@@ -237,15 +239,15 @@ export function settle<T>(read: () => T): T {
   }
 }
 
-/** Refuses words behind the flags. */
+/** Throws if there are positional arguments. */
 export function expectNoArgs(args: readonly string[]): void {
   if (args.length > 0) throw new CliError(`Too many arguments (expected 0, got ${args.length})`);
 }
 
-/** Longest help (lines) that leaves the message above it on a usual screen. */
+/** The longest help, in lines, that does not scroll the error message off a typical screen. */
 const shortHelpLinesMax = 60;
 
-/** What is printed for flags that do not parse: Go's text, then the usage, and last what was probably meant. */
+/** Formats a flag error as Go's message, followed by the usage and a "Did you mean" hint. */
 export function wrongFlagText(error: FlagError, help: string, flags: readonly string[]): string {
   const lines = help.replace('Usage:', ' ').split('\n');
   const name = /^flag provided but not defined: -(.+)$/.exec(error.message)?.[1];
@@ -259,8 +261,8 @@ export function wrongFlagText(error: FlagError, help: string, flags: readonly st
 }
 
 /**
- * The help of a command, made from its definition: an example, the flags of its own, then those that all have.
- * @param first flags that most people need: they stand before the others.
+ * Builds a command's help from its definition, with an example, the command's own flags and then the connection flags.
+ * @param first The most commonly used flags, which are listed before the others.
  */
 export function helpOf(
   { name, operands, description, flags }: Omit<CommandDefinition<FlagSpecs>, 'run'>,

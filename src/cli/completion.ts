@@ -1,21 +1,21 @@
 /**
- * Completion for shells: one static script each, made from the table of commands, so that pressing TAB starts no
- * program. A script walks over the words typed so far as far as they name commands, and offers what may follow.
+ * Generates a static completion script for each shell from the command table, so that pressing Tab starts no process.
+ * The script follows the typed words as long as they name a command or group, and offers its subcommands and flags.
  */
 import type { Command } from './command.ts';
 
 export const shells = ['bash', 'zsh', 'fish'] as const;
 export type Shell = (typeof shells)[number];
 
-/** What may follow a command or group ("" = the program itself). */
+/** The completions after a command or group. The top level has the name "". */
 export interface CompletionNode {
   readonly name: string;
-  /** The next words, with what they do. */
+  /** The subcommands and their summaries. */
   readonly words: readonly (readonly [word: string, summary: string])[];
   readonly flags: Command['flags'];
 }
 
-/** The script for a shell to read. */
+/** Returns the completion script for `shell`. */
 export function completionScript(shell: Shell, nodes: readonly CompletionNode[]): string {
   return { bash, zsh, fish }[shell](nodes);
 }
@@ -106,7 +106,7 @@ function firstSentence(text: string): string {
   return /^.*?[.](?= |$)/.exec(text)?.[0].slice(0, -1) ?? text;
 }
 
-/** As one word for a shell. fish, too, takes a quote out of single quotes like this. */
+/** Quotes `text` as one shell word. This way of escaping a single quote also works in fish. */
 function quote(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -1,8 +1,8 @@
-/** Flags that many commands share, and the two value kinds only the command line has. */
+/** Flags that many commands share, and parsers for enum and uint64 flag values. */
 import { FlagError } from '../config/index.ts';
 import { CliError, type FlagSpecs } from './command.ts';
 
-/** Which agent to talk to: every command that talks to one. */
+/** The connection flags of every command that calls an agent. */
 export const clientFlags = {
   'http-addr': {
     kind: 'string',
@@ -49,7 +49,7 @@ export const clientFlags = {
   },
 } as const satisfies FlagSpecs;
 
-/** For commands that end at a server. */
+/** The flags of commands whose requests are forwarded to a server. */
 export const serverFlags = {
   ...clientFlags,
   datacenter: { kind: 'string', value: 'DC', help: "Datacenter to ask. Default: the agent's own." },
@@ -64,14 +64,20 @@ export const formatFlag = {
   format: { kind: 'string', value: 'pretty|json', help: 'Form of the output. Default pretty.' },
 } as const satisfies FlagSpecs;
 
-/** Whether JSON is wanted. @throws CliError for a form that does not exist. */
+/**
+ * Returns whether `-format` selects JSON.
+ * @throws CliError for an unknown format.
+ */
 export function wantsJson(format: string | undefined): boolean {
   if (format === undefined || format === 'pretty') return false;
   if (format === 'json') return true;
   throw new CliError(`Unknown format: ${format}`);
 }
 
-/** The value of a flag with a few possible words. @throws CliError that lists them. */
+/**
+ * Validates the value of an enum flag.
+ * @throws CliError with a list of the allowed values.
+ */
 export function oneOf<const T extends string>(
   flag: string,
   text: string | undefined,
@@ -86,8 +92,8 @@ export function oneOf<const T extends string>(
 const uint64Max = 2n ** 64n - 1n;
 
 /**
- * The value of a flag that takes an unsigned 64-bit number (KV flags and indexes use all bits).
- * @throws FlagError with Go's text.
+ * Parses an unsigned 64-bit flag value. KV flags and indexes use all 64 bits.
+ * @throws FlagError with Go's message.
  */
 export function uint64Flag(name: string, text: string | undefined): bigint {
   if (text === undefined) return 0n;

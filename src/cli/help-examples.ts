@@ -1,4 +1,4 @@
-/** One line for each command that works as it stands, or with the reader's own names. Shown by `-h`. */
+/** One example for each command, shown by `-h`. Each works as written or after the user replaces the names. */
 export const examples: Readonly<Record<string, string>> = {
   'acl auth-method create':
     'acl auth-method create -name=ci -type=kubernetes -kubernetes-host=https://10.0.0.1 -kubernetes-ca-cert=@ca.pem -kubernetes-service-account-jwt=JWT',

@@ -1,13 +1,13 @@
 /**
- * What operands and flags stand for: a text itself, standard input (`-`) or a file (`@F`). Text is taken in whatever
- * encoding editors and shells saved it, JSON up to its end.
+ * Reads an argument that is literal text, standard input (`-`) or a file (`@F`). Text is decoded from the encodings
+ * that editors and shells produce. JSON must have no trailing data.
  */
 import { readFileSync } from 'node:fs';
 import { goFileError } from '../api-client/index.ts';
 import { decodeText, GoJsonError, parseJsonFile } from '../codec/index.ts';
 import { CliError, type CliIo } from './command.ts';
 
-/** The bytes as they are, for values. */
+/** Returns the raw bytes without decoding, as needed for KV values. */
 export async function readData(operand: string, io: CliIo): Promise<Buffer> {
   if (operand === '-') {
     const chunks: Buffer[] = [];
@@ -23,7 +23,7 @@ export async function readData(operand: string, io: CliIo): Promise<Buffer> {
   }
 }
 
-/** @throws CliError `prefix: Failed to read file…`, or what is wrong with the text and where. */
+/** @throws CliError `prefix: Failed to read file…`, or a decoding error with its position. */
 export async function loadText(prefix: string, operand: string, io: CliIo): Promise<string> {
   try {
     return decodeText(await readData(operand, io));
@@ -36,7 +36,10 @@ export async function loadText(prefix: string, operand: string, io: CliIo): Prom
   }
 }
 
-/** The text of a file. @throws Error `open F: no such file or directory`, or what is wrong with the text and where. */
+/**
+ * Reads a text file.
+ * @throws Error `open F: no such file or directory`, or a decoding error with its position.
+ */
 export function readTextFile(path: string): string {
   let bytes: Buffer;
   try {
@@ -47,7 +50,10 @@ export function readTextFile(path: string): string {
   return decodeText(bytes);
 }
 
-/** One JSON value and nothing behind it. @throws Error that says where it is wrong. */
+/**
+ * Parses exactly one JSON value.
+ * @throws Error with the position of the syntax error.
+ */
 export function parseJsonText(text: string): unknown {
   try {
     return parseJsonFile(text);
@@ -58,7 +64,7 @@ export function parseJsonText(text: string): unknown {
   }
 }
 
-/** A field of JSON that people wrote, in any letter case, as the API reads it. */
+/** Looks up a field of user-written JSON case-insensitively, as the API does. */
 export function fieldOf(object: unknown, name: string): unknown {
   const entries = Object.entries((object ?? {}) as Readonly<Record<string, unknown>>);
   return entries.findLast(([key]) => key.toLowerCase() === name.toLowerCase())?.[1];

@@ -1,4 +1,4 @@
-// The process: command line in, exit code out. Everything else is elsewhere.
+// Connects the CLI to the process: its arguments, streams, signals and exit code.
 import { compatibleVersion, portolanRevision, portolanVersion } from '../lib/index.ts';
 import { type LogOutput, openLogOutput } from '../platform/log/output.ts';
 import { followLoad, type HeapAim, isGcTuningEnabled } from '../platform/runtime/gc-tuning.ts';
@@ -8,18 +8,18 @@ import { processTerminal } from '../platform/terminal.ts';
 import type { Command } from './command.ts';
 import { runCli } from './run.ts';
 
-/** 128 + SIGPIPE, what a shell shows for programs that let the signal end them. */
+/** 128 + SIGPIPE, the exit code that a shell reports for a process killed by that signal. */
 const sigpipeExitCode = 141;
-/** Who runs for so long is no quick command, ms. */
+/** A command that runs longer than this, in ms, is treated as long-running. */
 const longRunMs = 1_000;
-/** From the agent's start on until it has also looked at its containers and answered its first clients, ms. */
+/** The time that a started agent needs to inspect its containers and serve its first requests, in ms. */
 const firstWorkMs = 1_000;
-/** A start that takes longer waits for others, ms. */
+/** An agent whose startup takes longer than this, in ms, is assumed to be waiting for other agents. */
 const startLimitMs = 30_000;
-/** Longest delay that Node's timers take, ms. */
+/** The maximum delay of a Node.js timer, in ms. */
 const timerDelayMsMax = 2 ** 31 - 1;
 
-// A reader that has seen enough (`portolan members | head -1`) closes the pipe: that ends us, quietly, as it does others.
+// Exits silently, like other Unix tools, when the reader closes the pipe (`portolan members | head -1`).
 function endWithReader(stream: NodeJS.WriteStream): NodeJS.WriteStream {
   return stream.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code === 'EPIPE') process.exit(sigpipeExitCode);
@@ -28,12 +28,12 @@ function endWithReader(stream: NodeJS.WriteStream): NodeJS.WriteStream {
 }
 
 /**
- * Runs the command line of the process and ends with its exit code.
- * @param keepCompiled keeps the code that was compiled for the next start.
+ * Runs the process's command line and exits with its exit code.
+ * @param keepCompiled Saves the compiled code to the cache for the next start.
  */
 export type RunProcess = (keepCompiled: () => void) => Promise<void>;
 
-/** @param commandsAtHand are found without loading the table. */
+/** @param commandsAtHand Commands that are found without loading the command table. */
 export function processOf(commandsAtHand: readonly Command[]): RunProcess {
   return (keepCompiled) => runProcess(commandsAtHand, keepCompiled);
 }
@@ -51,7 +51,7 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
   const stdout = new StandardOutput(1, () => endWithReader(process.stdout));
   const stderr = new StandardOutput(2, () => endWithReader(process.stderr));
   let aim: HeapAim = 'little memory';
-  // The start is over: its code is kept before V8 gets the flags of a long life.
+  // Ends the startup phase. The code cache is saved before the V8 flags for a long-running process are set.
   const settleIn = (): void => {
     keepCompiled();
     if (isGcTuningEnabled(process.versions.node, process.env)) followLoad(aim);
@@ -64,7 +64,7 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
   const code = await runCli(
     process.argv.slice(2),
     {
-      // Opened by whoever reads it: that takes its time.
+      // Standard input is opened lazily, because opening it is slow.
       get stdin() {
         return process.stdin;
       },
@@ -86,7 +86,8 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
       async runAgent(argv, io) {
         settleInAfter(startLimitMs);
         const { runAgent } = await import('../agent/index.ts');
-        // Its timers let a process end, and it may wait for servers long before a socket of its own holds one.
+        // The agent's timers are unreferenced, and it may wait for servers long before one of its sockets keeps the
+        // process alive.
         setInterval(() => undefined, timerDelayMsMax);
         errorOutput = openLogOutput(process.stderr);
         const agentIo = { stdout: openLog(), stderr: errorOutput, env: io.env, isTTY: io.isTTY };
@@ -99,7 +100,7 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
     },
     commandsAtHand,
   );
-  // Output may still be on its way into a pipe: end when it is out.
+  // Output to a pipe may still be buffered, so it is flushed before the exit.
   await Promise.all([stdout.flushed(), stderr.flushed(), logOutput?.flushed(), errorOutput?.flushed()]);
   process.exit(code);
 }

@@ -1,6 +1,6 @@
 /**
- * The program's front: finds the command in the table, runs it, gives the exit code. Help goes to stdout with code 0;
- * without a command the list goes to stderr with code 127, as scripts know it.
+ * Finds the command for a command line, runs it and returns the exit code. Help goes to stdout with exit code 0.
+ * Without a command, the command list goes to stderr with exit code 127, as scripts expect.
  */
 import { asksForHelp, type CliDependencies, type CliIo, type Command } from './command.ts';
 import { writeVersion } from './commands/version.ts';
@@ -8,8 +8,8 @@ import { writeVersion } from './commands/version.ts';
 const noCommandExitCode = 127;
 
 /**
- * Runs the command line `argv` (without program name) and resolves with the exit code; it never ends the process.
- * @param commandsAtHand are found without loading the table.
+ * Runs the command line `argv` (without the program name) and resolves with the exit code. It never exits the process.
+ * @param commandsAtHand Commands that are found without loading the command table.
  */
 export async function runCli(
   argv: readonly string[],

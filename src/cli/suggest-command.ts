@@ -1,10 +1,10 @@
-/** What somebody may have meant who typed a word that does not exist. */
+/** Suggests a correction for a mistyped word. */
 import { editDistance } from '../lib/index.ts';
 
-/** Changes of letters between the two, at most, and never as many as the word has letters. */
+/** The maximum edit distance. The distance must also be less than the length of the word. */
 const distanceMax = 2;
 
-/** The known word that is nearest to `word`, if one is near at all. */
+/** Returns the known word that is closest to `word`, or undefined if none is close enough. */
 export function suggestion(word: string, known: readonly string[]): string | undefined {
   let best: string | undefined;
   let least = Math.min(distanceMax, word.length - 1) + 1;

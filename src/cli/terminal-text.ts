@@ -1,19 +1,19 @@
-/** Plain text for terminals: tables whose columns line up, wrapped paragraphs, colours. */
+/** Formats aligned tables, wrapped paragraphs and coloured text for the terminal. */
 
-/** Width of help texts, columns. */
+/** The width of help text, in columns. */
 const lineWidth = 80;
 
 // oxlint-disable-next-line no-control-regex
 const escapes = /\u001b\[\d+m/g;
 
-/** Columns a text takes on the screen: characters, colours not counted. */
+/** Returns the number of characters in `text`, excluding colour codes. */
 export function widthOf(text: string): number {
   return Array.from(text.replaceAll(escapes, '')).length;
 }
 
 /**
- * Columns as wide as their widest cell, two spaces between, nothing behind the last one.
- * @returns the lines, without final line feed.
+ * Formats a table in which each column is as wide as its widest cell. The last column is not padded.
+ * @returns the lines, without a trailing newline.
  */
 export function formatTable(rows: readonly (readonly string[])[], gap = 2): string {
   const widths: number[] = [];
@@ -46,12 +46,12 @@ export function wrap(paragraph: string, indent: number): string[] {
 
 const colors = { green: 32, yellow: 33, red: 31 } as const;
 
-/** `text` in a colour, when `enabled`. */
+/** Colours `text` if `enabled` is true. */
 export function paint(text: string, color: keyof typeof colors, enabled: boolean): string {
   return enabled ? `\u001b[${colors[color]}m${text}\u001b[0m` : text;
 }
 
-/** Strings in the order of their bytes, as the reference program sorts. */
+/** Compares strings bytewise, which is how Consul sorts. */
 export function byBytes(a: string, b: string): number {
   return Buffer.compare(Buffer.from(a), Buffer.from(b));
 }

@@ -1,4 +1,4 @@
-/** `acl auth-method`: whose word is taken for who logs in. */
+/** The `acl auth-method` commands manage the identity providers that are trusted for logins. */
 import { formatGoDurationMs } from '../../codec/index.ts';
 import { attempt, CliError, type CliIo, command, type FlagSpecs } from '../command.ts';
 import { loadText, parseJsonText } from '../input.ts';
@@ -15,7 +15,7 @@ interface AuthMethod extends AclMeta {
   readonly Config?: Readonly<Record<string, unknown>> | null;
 }
 
-/** Widths of the names of a method's fields, alone and in a list. */
+/** The width of the field labels, for a single auth method and for a list. */
 const width = 15;
 const listWidth = 14;
 const fields = [
@@ -77,7 +77,10 @@ function formatListed(method: AuthMethod, meta: boolean): string {
 
 type ContentValues = { readonly [F in keyof typeof contentFlags]?: string | number };
 
-/** The settings that `-config` holds, undefined without it. @throws CliError */
+/**
+ * Parses the value of `-config`, or returns undefined if the flag is not set.
+ * @throws CliError
+ */
 async function configOf(io: CliIo, text: string | undefined): Promise<unknown> {
   if (!text) return undefined;
   const json = await loadText('Error loading configuration file', text, io);

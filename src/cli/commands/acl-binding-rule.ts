@@ -1,5 +1,5 @@
 import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
-/** `acl binding-rule`: what those who log in by an auth method may do. */
+/** The `acl binding-rule` commands manage the rules that grant permissions to logins through an auth method. */
 import {
   aclFlags,
   aclKinds,
@@ -21,7 +21,7 @@ interface BindingRule extends AclMeta {
   readonly Selector: string;
 }
 
-/** Width of the names of a rule's fields. */
+/** The width of the field labels. */
 const width = 14;
 const fields = [
   ...['ID', 'Description', 'AuthMethod', 'Selector', 'BindType', 'BindName'],

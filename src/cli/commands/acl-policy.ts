@@ -1,7 +1,7 @@
 import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 import { loadText } from '../input.ts';
 import { idleRules } from '../shared/acl-rules.ts';
-/** `acl policy`: named sets of rules. */
+/** The `acl policy` commands manage named sets of ACL rules. */
 import {
   aclFlags,
   aclKinds,
@@ -22,7 +22,7 @@ export interface Policy extends AclMeta {
   readonly Datacenters?: readonly string[] | null;
 }
 
-/** Width of the names of a policy's fields. */
+/** The width of the field labels. */
 const width = 14;
 export const policyFields = [
   'ID',
@@ -54,7 +54,7 @@ const contentFlags = {
   },
 } as const satisfies FlagSpecs;
 
-/** JSON says `null` where the API says nothing. */
+/** Sets `Datacenters` to null for the JSON output if the API omits it. */
 function withDatacenters(policy: Policy): Policy {
   return { ...policy, Datacenters: policy.Datacenters ?? null };
 }
@@ -63,7 +63,7 @@ function datacenters({ Datacenters }: Policy): string {
   return (Datacenters ?? []).join(', ');
 }
 
-/** A policy with its rules. */
+/** Formats a policy, including its rules. */
 export function formatPolicy(policy: Policy, meta: boolean): string {
   return (
     field('ID', policy.ID, width) +

@@ -1,5 +1,5 @@
 import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
-/** `acl role`: named sets of policies and identities. */
+/** The `acl role` commands manage named sets of policies and identities. */
 import {
   aclFlags,
   aclKinds,
@@ -26,7 +26,7 @@ export interface Role extends Grants, AclMeta {
   readonly Description: string;
 }
 
-/** Width of the names of a role's fields. */
+/** The width of the field labels. */
 const width = 14;
 const fields = [
   ...['ID', 'Name', 'Description', 'Policies', 'ServiceIdentities', 'NodeIdentities', 'TemplatedPolicies'],

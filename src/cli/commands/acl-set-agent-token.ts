@@ -1,7 +1,7 @@
 import { attempt, CliError, command } from '../command.ts';
 import { serverFlags } from '../flags.ts';
 
-/** Words of the command line and the API's. */
+/** Maps the token types of the command line to those of the API. */
 const types: Readonly<Record<string, string>> = {
   default: 'default',
   agent: 'agent',

@@ -1,19 +1,19 @@
 import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 import { formatFlag, wantsJson } from '../flags.ts';
 import { writeJson } from '../json-output.ts';
-/** `acl templated-policy`: rules that only lack a name. */
+/** The `acl templated-policy` commands show policy templates, which take a name as their variable. */
 import { aclFlags, field, show, shownAclFlags, templateVariables, variableFlag } from '../shared/acl.ts';
 import { formatPolicy, type Policy, policyFields } from './acl-policy.ts';
 
 interface Template {
   readonly TemplateName: string;
   readonly Description: string;
-  /** JSON schema of the variables, "" when there are none. */
+  /** The JSON schema of the variables, or "" if there are none. */
   readonly Schema: string;
   readonly Template: string;
 }
 
-/** Width of the names of a template's fields. */
+/** The width of the field labels. */
 const width = 14;
 const templateFields = ['TemplateName', 'Schema', 'Template', 'Description'];
 

@@ -1,5 +1,5 @@
 import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
-/** `acl token`: tokens by their accessor IDs. */
+/** The `acl token` commands manage tokens by accessor ID. */
 import {
   aclFlags,
   type AclLink,
@@ -37,7 +37,7 @@ interface Token extends Grants, AclMeta {
   readonly Legacy?: boolean;
 }
 
-/** Width of the names of a token's fields. */
+/** The width of the field labels. */
 const width = 18;
 
 const grantFields = [
@@ -63,7 +63,7 @@ const roleFlags = {
   'role-name': { kind: 'list', value: 'NAME', help: 'Role to give, by name. May be given several times.' },
 } as const satisfies FlagSpecs;
 
-/** The fields above the lists. */
+/** Formats the scalar fields, which are printed above the lists. */
 function head(token: Token, meta: boolean, isListed: boolean): string {
   return (
     field('AccessorID', token.AccessorID, width) +
@@ -78,7 +78,7 @@ function head(token: Token, meta: boolean, isListed: boolean): string {
   );
 }
 
-/** A token with its secret. */
+/** Formats a token, including its secret. */
 export function formatToken(token: Token, meta: boolean): string {
   return (
     head(token, meta, false) +
@@ -91,7 +91,7 @@ export function formatToken(token: Token, meta: boolean): string {
   );
 }
 
-/** A token with all that is behind its policies and roles. */
+/** A token with its policies and roles resolved. */
 interface Expanded extends Token {
   readonly ExpandedPolicies?: readonly Policy[] | null;
   readonly ExpandedRoles?: readonly Role[] | null;
@@ -113,7 +113,10 @@ function formatExpanded(token: Expanded, meta: boolean): string {
     .join('\n\n');
 }
 
-/** As in `acl token list`, where 1.8.7 says service identities twice and node identities never. */
+/**
+ * Formats a token for `acl token list`. Like Consul 1.8.7, it prints service identities twice and omits node
+ * identities.
+ */
 function formatListed(token: Token, meta: boolean): string {
   return (
     head(token, meta, true) +

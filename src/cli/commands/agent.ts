@@ -3,7 +3,7 @@ import { asksForHelp, type Command, helpOf, wrongFlagText } from '../command.ts'
 
 const summary = 'Run an agent';
 
-/** One line a flag; every one of them but the first six stands for a configuration key. */
+/** One line of help for each flag. All flags except the first six correspond to a configuration key. */
 const flagHelp: Readonly<Record<keyof typeof agentFlags, string>> = {
   dev: 'Everything in one process and in memory, to try things out.',
   'config-file': 'Configuration file. May be given several times; later files win.',
@@ -75,7 +75,7 @@ const flagHelp: Readonly<Record<keyof typeof agentFlags, string>> = {
   'docker-host': 'Docker engine to watch. Default: DOCKER_HOST or the usual socket. May be given several times.',
 };
 
-/** What most start lines are made of, in this order. */
+/** The most commonly used flags, in the order in which the help lists them. */
 const mostUsed: readonly (keyof typeof agentFlags)[] = [
   'dev',
   'data-dir',

@@ -42,7 +42,7 @@ export const catalogNodes = command({
   },
 });
 
-/** `-node-meta=k=v` as the API takes it, `k:v`. */
+/** Converts `-node-meta=k=v` to the API's `k:v` form. */
 export function nodeMetaQuery(meta: Readonly<Record<string, string>> | undefined): string[] | undefined {
   return meta && Object.entries(meta).map(([key, value]) => `${key}:${value}`);
 }

@@ -5,7 +5,7 @@ import { writeJson } from '../json-output.ts';
 import { byBytes, formatTable } from '../terminal-text.ts';
 import { nodeMetaQuery } from './catalog-nodes.ts';
 
-/** Room behind the names of `-tags`, columns; wider than in other tables, as the reference program prints it. */
+/** The gap after the service names with `-tags`, in columns. As in Consul, it is wider than in other tables. */
 const tagsGap = 6;
 
 export const catalogServices = command({

@@ -16,11 +16,17 @@ import { writeJson } from '../json-output.ts';
 import { causeText, othersText, verdictOf } from '../shared/compare-output.ts';
 import { mappingFlags, registratorWorld } from '../shared/registrator-flags.ts';
 
-/** A client cannot tell the two apart, it can, there is no answer. */
+/** The exit codes for no difference that clients can see, for differences, and for an unreachable agent or engine. */
 const exitCodes = { same: 0, different: 1, silent: 2 } as const;
-/** A container that starts or ends is seen by one side first; what is still different after this time is different, ms. */
+/**
+ * The delay before differences are confirmed, in ms. One side sees a container start or stop first, which causes
+ * transient differences.
+ */
 const settleMs = 1_000;
-/** Causes remembered by `-watch`, so that days of short-lived containers do not fill the memory; the oldest go first. */
+/**
+ * The maximum number of reported causes that `-watch` stores, so that short-lived containers do not fill the memory
+ * over days. The oldest are evicted first.
+ */
 const toldMax = 10_000;
 
 export const compare = command({
@@ -122,7 +128,7 @@ export const compare = command({
 const keyOf = (difference: Difference): string => `${difference.service} ${causeOf(difference)}`;
 
 function remember(told: Set<string>, cause: string): void {
-  // Behind the others again, so that what is still there is not told anew.
+  // Reinsertion marks the cause as the newest, so that a persisting difference is not evicted and reported again.
   told.delete(cause);
   told.add(cause);
   const [oldest] = told;

@@ -3,10 +3,10 @@ import { dirname, join } from 'node:path';
 import { CliError, type CliIo, type Command, command } from '../command.ts';
 import { type CompletionNode, completionScript, shells } from '../completion.ts';
 
-/** Marks the line in a shell's start file that is ours. */
+/** Marks the line that this command adds to a shell startup file. */
 const mark = '# portolan completion';
 
-/** The command, for the table of commands that it is part of. */
+/** Creates the command. `nodes` is injected because it comes from the command table, which contains this command. */
 export function completion(nodes: () => readonly CompletionNode[]): Command {
   return command({
     name: 'completion',
@@ -25,7 +25,7 @@ export function completion(nodes: () => readonly CompletionNode[]): Command {
   });
 }
 
-/** Sets completion up in the start files of the shells that are in use, or takes it out of them. */
+/** Installs or uninstalls completion in the startup files of the user's shells. */
 export function setUpCompletion(io: CliIo, install: boolean, nodes: readonly CompletionNode[]): number {
   const home = io.env.HOME ?? '';
   if (home === '') {

@@ -32,7 +32,7 @@ export const configWrite = command({
       });
       written = body.includes('true');
     } catch (error) {
-      // What the agent cannot read at all is our input's fault, and told like the faults found here.
+      // A body that the agent cannot decode is an input error, so it is reported like a local decoding error.
       const refusal = error instanceof UnexpectedResponseError && error.status === 400 ? error.text : undefined;
       const unread = refusal === undefined ? null : /^(?:Bad request: )?Request deco\w+ failed: ([^]*)$/.exec(refusal);
       if (unread !== null) throw notDecoded(new Error(unread[1]));
@@ -48,7 +48,10 @@ function notDecoded(error: Error): CliError {
   return new CliError(`Failed to decode config entry input: ${error.message}`, { cause: error });
 }
 
-/** The entry as the API takes it. @throws CliError */
+/**
+ * Parses a config entry into the form that the API accepts.
+ * @throws CliError
+ */
 export function readConfigEntry(text: string): {
   readonly entry: object;
   readonly kind: string;
@@ -88,7 +91,7 @@ function parseEntry(text: string): object {
   }
 }
 
-/** Fields of config entries, in any spelling, that hold lists of blocks. */
+/** The config entry fields that hold lists of blocks, in lowercase and without underscores. */
 const listFields = new Set([
   'routes',
   'splits',
@@ -101,7 +104,10 @@ const listFields = new Set([
   'paths',
 ]);
 
-/** In HCL every block is a list of blocks: the only one stands for itself, but in the fields that are lists. */
+/**
+ * HCL parses every block as a list of blocks. This unwraps single-element lists, except in the fields that really are
+ * lists.
+ */
 function withoutLists(value: HclValue, name: string): unknown {
   if (Array.isArray(value)) {
     const [first] = value;

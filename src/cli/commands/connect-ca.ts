@@ -1,4 +1,4 @@
-/** `connect ca`: the certificate authority of the mesh. */
+/** The `connect ca` commands manage the certificate authority of the service mesh. */
 import { attempt, CliError, command, expectNoArgs } from '../command.ts';
 import { serverFlags } from '../flags.ts';
 import { parseJsonText, readTextFile } from '../input.ts';
@@ -18,7 +18,7 @@ const getConfig = command({
       client().json<Readonly<Record<string, unknown>>>('GET', path, { query: { stale: values.stale } }),
     );
     const { Provider, Config, State = null, ForceWithoutCrossSigning, CreateIndex, ModifyIndex } = config;
-    // Fields in the order that scripts know.
+    // The fields are printed in the order that existing scripts expect.
     out(
       indentedJson(
         {

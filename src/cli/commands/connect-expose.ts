@@ -91,7 +91,10 @@ export const connectExpose = command({
   },
 });
 
-/** The gateway with the service in the listener of that port. @throws CliError when the listener speaks something else. */
+/**
+ * Returns the gateway with the service added to the listener on the given port.
+ * @throws CliError if that listener uses another protocol.
+ */
 export function withService(
   entry: IngressGateway,
   { port, protocol }: { readonly port: number; readonly protocol: string },

@@ -1,6 +1,6 @@
 /**
- * `connect envoy` and `connect proxy` find out which proxy is meant, and end there: Portolan runs no proxies and speaks
- * no xDS. That much is said here instead of "unknown command", with what to do about it.
+ * Stubs for `connect envoy` and `connect proxy`. Portolan runs no proxies and does not implement xDS, so the commands
+ * look up the requested proxy and then fail with an explanation and alternatives instead of "unknown command".
  */
 import type { AgentClient } from '../../api-client/index.ts';
 import { CliError, command, type FlagSpecs } from '../command.ts';
@@ -21,7 +21,10 @@ interface ProxyService {
   readonly Proxy?: { readonly DestinationServiceID?: string };
 }
 
-/** The only proxy registered for that service. @throws Error */
+/**
+ * Returns the ID of the service's sidecar proxy.
+ * @throws Error unless exactly one is registered.
+ */
 async function findSidecar(agent: AgentClient, service: string): Promise<string> {
   let services: Readonly<Record<string, ProxyService>>;
   try {

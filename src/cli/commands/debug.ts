@@ -21,21 +21,21 @@ import { indentedJson } from '../json-output.ts';
 
 const durationMsDefault = 120_000;
 const intervalMsDefault = 30_000;
-/** Shorter ones say nothing about an agent, ms; as the reference program. */
+/** The minimum duration and interval, in ms, as in Consul. Shorter captures are not useful. */
 const durationMsMin = 10_000;
 const intervalMsMin = 5000;
-/** Time beyond the interval that a profile may take to be answered, ms. */
+/** The time that a profile request may take beyond the interval, in ms. */
 const profileGraceMs = 30_000;
-/** Version of the form of what is saved. */
+/** The version of the capture format. */
 const formatVersion = 1;
-/** It may hold addresses, names and texts that are nobody else's business. */
+/** Only the owner may read a capture, because it can contain private addresses, names and log text. */
 const folderMode = 0o700;
 const fileMode = 0o600;
 
 const targets = ['metrics', 'logs', 'pprof', 'host', 'agent', 'cluster'] as const;
 type Target = (typeof targets)[number];
 
-/** What `/v1/agent/self` says that matters here. */
+/** The fields of `/v1/agent/self` that this command uses. */
 interface Self {
   readonly Config: { readonly Version: string };
   readonly DebugConfig: { readonly EnableDebug?: boolean };
@@ -185,7 +185,7 @@ async function recordMetrics({ agent, into, warn }: Recording): Promise<void> {
   }
 }
 
-/** Follows the log for one interval. */
+/** Records the agent's log for one interval. */
 async function recordLog({ agent, clock, into, intervalMs, signal, warn }: Recording): Promise<void> {
   const end = new AbortController();
   const timer = clock.after(intervalMs, () => end.abort());
@@ -200,7 +200,7 @@ async function recordLog({ agent, clock, into, intervalMs, signal, warn }: Recor
   }
 }
 
-/** File name and endpoint of each profile; those that take time take the interval. */
+/** The file name and endpoint of each profile, and whether the profile samples for the length of the interval. */
 const profiles = [
   ['heap.prof', 'heap', false],
   ['goroutine.prof', 'goroutine', false],
@@ -219,7 +219,7 @@ async function recordProfiles({ agent, into, intervalMs, signal, warn }: Recordi
         });
         writeFileSync(join(into, file), body, saved);
       } catch (error) {
-        // An agent that is no Go program has none; saying so once is enough.
+        // Only agents written in Go serve profiles, so the warning is printed once.
         if (isFirst && !signal.aborted) warn(`No ${file}: ${(error as Error).message}`);
       }
     }),
@@ -248,7 +248,7 @@ function unixSeconds(clock: Clock): number {
   return Math.floor(clock.wallMs() / 1000);
 }
 
-/** `2026-11-20 09:55:03.282 +0000 UTC` */
+/** Formats the current time like Go: `2026-11-20 09:55:03.282 +0000 UTC`. */
 function goTimeText(clock: Clock): string {
   return `${new Date(clock.wallMs()).toISOString().replace('T', ' ').replace('Z', '')} +0000 UTC`;
 }

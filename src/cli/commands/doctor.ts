@@ -11,10 +11,10 @@ import { command, expectNoArgs, settle } from '../command.ts';
 import { clientFlags, formatFlag, oneOf, wantsJson } from '../flags.ts';
 import { noMetrics } from '../shared/registrator-flags.ts';
 
-/** Ports of an agent that nobody configured otherwise. */
+/** The agent's default ports. */
 const portDefaults = { serfLan: 8301, serfWan: 8302, server: 8300 } as const;
 
-/** The agent is asked for what only it knows; it may well be what is ill, ms. */
+/** The timeout for querying the agent, in ms. It is short because the agent itself may be the problem. */
 const agentTimeoutMs = 1_500;
 
 const metadataModes = ['auto', 'always', 'never'] as const;
@@ -69,7 +69,7 @@ export const doctor = command({
   },
 });
 
-/** Undefined when no agent answers, or not us. */
+/** Returns the agent's live members, or undefined if the agent is unreachable or denies access. */
 async function poolOf(connect: () => AgentClient): Promise<DoctorSettings['pool']> {
   try {
     const client = connect();

@@ -6,11 +6,11 @@ import { attempt, CliError, command } from '../command.ts';
 import { serverFlags } from '../flags.ts';
 import { readData } from '../input.ts';
 
-/** Folder of the KV store that jobs are put in. */
+/** The default KV prefix for jobs. */
 const prefixDefault = '_rexec';
-/** Silence after which nobody is waited for any more, ms. */
+/** The default time without a message after which the command stops waiting for nodes, in ms. */
 const waitMsDefault = 2000;
-/** Time for the job to reach all servers before the event tells of it, ms. */
+/** The default time for the job to replicate to all servers before the event is fired, in ms. */
 const replicationMsDefault = 200;
 /** Exit code when a command failed on some node. */
 const failedExitCode = 2;
@@ -107,11 +107,11 @@ function checkPattern(kind: string, pattern: string): void {
 interface Tally {
   acknowledged: number;
   completed: number;
-  /** Some node ended with another code than 0. */
+  /** Whether any node exited with a non-zero code. */
   failed: boolean;
 }
 
-/** Tells of the news until there is silence: nobody says when all nodes have answered. */
+/** Reports events until none arrives within the wait time, because nothing signals that all nodes have responded. */
 async function followResults(
   execution: RemoteExecution,
   clock: SystemClock,

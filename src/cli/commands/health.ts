@@ -2,9 +2,11 @@ import { UnexpectedResponseError } from '../../api-client/index.ts';
 import { attempt, CliError, command, expectNoArgs } from '../command.ts';
 import { clientFlags } from '../flags.ts';
 
-/** Less than Docker gives the image's HEALTHCHECK, so that the reason is seen, ms. */
+/**
+ * The request timeout, in ms. It is below the image's HEALTHCHECK timeout, so that Docker records the error message.
+ */
 const healthTimeoutMs = 2_500;
-/** A program that answers with more than this is not well. */
+/** A response with this status or higher means that the agent is unhealthy. */
 const serverErrorMin = 500;
 
 export const health = command({
@@ -38,7 +40,7 @@ export const health = command({
   },
 });
 
-/** What is at the root does not matter, only that somebody is at home: no server is asked and no right taken for it. */
+/** Accepts any response below 500. The root path is used because it needs neither a server nor an ACL token. */
 async function isAlive(asked: Promise<unknown>): Promise<void> {
   try {
     await asked;

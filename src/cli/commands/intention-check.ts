@@ -1,7 +1,7 @@
 import { attempt, CliError, command } from '../command.ts';
 import { serverFlags } from '../flags.ts';
 
-/** 1 says "denied", so errors have another code. */
+/** Exit code 1 means "denied", so errors use another code. */
 const errorExitCode = 2;
 
 export const intentionCheck = command({

@@ -60,7 +60,7 @@ function fromOperands(args: readonly string[], action: string, meta: Intention['
   return { SourceName: source, DestinationName: destination, SourceType: 'consul', Action: action, Meta: meta };
 }
 
-/** As the API reads it: fields in any letter case. */
+/** Reads an intention from a file. As in the API, field names are case-insensitive. */
 function readIntention(file: string): NewIntention {
   try {
     const given = parseJsonText(readTextFile(file));

@@ -38,7 +38,7 @@ export const intentionGet = command({
   },
 });
 
-/** `Friday, 20-Nov-26 09:52:55 UTC`. */
+/** Formats a date as `Friday, 20-Nov-26 09:52:55 UTC`. */
 function rfc850(date: Date): string {
   const [weekday, day, month, year, time] = date.toUTCString().replace(',', '').split(' ');
   const names: Readonly<Record<string, string>> = { Tue: 'Tues', Wed: 'Wednes', Thu: 'Thurs', Sat: 'Satur' };

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { command } from '../command.ts';
 
-/** Bytes of a gossip key: AES-256. */
+/** The length of a gossip key (AES-256), in bytes. */
 const keyBytes = 32;
 
 export const keygen = command({

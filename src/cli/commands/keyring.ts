@@ -4,7 +4,7 @@ import { clientFlags, formatFlag, wantsJson } from '../flags.ts';
 import { writeJson } from '../json-output.ts';
 
 const path = '/v1/operator/keyring';
-/** Most members that pass an answer on. */
+/** The maximum number of members that relay a response. */
 const relayFactorMax = 5;
 
 /** Keys of one pool, with the number of members that have each. */
@@ -89,7 +89,7 @@ async function change(
   await attempt('error', agent.ok(method, path, { query, body: JSON.stringify({ Key: key }) }));
 }
 
-/** The pool's name and a line for each key. */
+/** Formats the pool's name and one line for each key. */
 export function formatPool(pool: KeyringPool, primary: boolean): string {
   const segment = pool.Segment ? ` [${pool.Segment}]` : '';
   const name = pool.WAN ? 'WAN' : `${pool.Datacenter}${segment} (LAN)`;

@@ -3,7 +3,7 @@ import { formatFlag, namespaceFlag, serverFlags, wantsJson } from '../flags.ts';
 import { writeJson } from '../json-output.ts';
 import { type KvEntry, optionalKey, readKv } from '../shared/kv.ts';
 
-/** Room behind the names of `-detailed`, columns. */
+/** The gap after the field names with `-detailed`, in columns. */
 const detailGap = 6;
 
 export const kvGet = command({

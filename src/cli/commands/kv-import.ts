@@ -7,7 +7,7 @@ import { writeKv } from '../shared/kv.ts';
 interface ImportEntry {
   readonly key: string;
   readonly flags: number | bigint;
-  /** base64. */
+  /** The base64-encoded value. */
   readonly value: string;
 }
 

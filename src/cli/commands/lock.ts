@@ -4,7 +4,7 @@ import { attempt, CliError, command } from '../command.ts';
 import { serverFlags } from '../flags.ts';
 import { type Child, startChild } from '../shared/child-process.ts';
 
-/** Time a child has to end after SIGTERM, ms. */
+/** The time between SIGTERM and SIGKILL for the child process, in ms. */
 const killGraceMs = 5000;
 /** Exit code with -child-exit-code when the child failed. */
 const childFailedExitCode = 2;
@@ -92,7 +92,7 @@ export const lock = command({
   },
 });
 
-/** Waits for the child's end and sees to it when the lock is lost or `signal` says so. */
+/** Waits for the child to exit, and terminates it if the lock is lost or `signal` is aborted. */
 async function supervise(
   child: Child,
   held: HeldLock,

@@ -4,7 +4,7 @@ import { attempt, CliError, command } from '../command.ts';
 import { namespaceFlag, serverFlags } from '../flags.ts';
 import { readTextFile } from '../input.ts';
 
-/** Only its owner may read a token. */
+/** Only the owner may read the token file. */
 const sinkMode = 0o600;
 
 export const login = command({
@@ -36,7 +36,7 @@ export const login = command({
       }),
     );
     try {
-      // Whoever reads the file meanwhile sees the old token or the new one, never half of it.
+      // The rename is atomic, so a concurrent reader never sees a partial token.
       const part = `${sink}.${process.pid}`;
       writeFileSync(part, token.SecretID, { mode: sinkMode });
       renameSync(part, sink);

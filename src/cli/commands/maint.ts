@@ -62,7 +62,7 @@ export const maint = command({
   },
 });
 
-/** The node first, then its services by ID. */
+/** Lists what is in maintenance mode, with the node first and then its services sorted by ID. */
 function underMaintenance(
   node: string,
   checks: readonly HealthCheck[],

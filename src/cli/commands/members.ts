@@ -7,7 +7,7 @@ import { writeJson } from '../json-output.ts';
 import type { DatacenterState } from '../shared/datacenter-status.ts';
 import { byBytes, formatTable, paint } from '../terminal-text.ts';
 
-/** Exit code when no member matches: scripts wait for a member by it. */
+/** The exit code when no member matches. Scripts use it to wait for a member. */
 const noneExitCode = 2;
 
 const statusNames = new Map<number, string>(Object.entries(memberStatus).map(([name, status]) => [status, name]));
@@ -42,7 +42,7 @@ export const members = command({
         isLone: true,
       }),
     );
-    // A client knows no WAN pool.
+    // A client agent has no WAN pool and returns null.
     const rows = (listed ?? [])
       .map((member) => {
         const segment = member.Tags.role === 'consul' ? '<all>' : member.Tags.segment || '<default>';
@@ -50,7 +50,8 @@ export const members = command({
       })
       .filter(({ status }) => wanted(status))
       .sort((a, b) => byBytes(a.Tags.segment, b.Tags.segment) || byBytes(a.Name, b.Name));
-    // An agent is a member itself, and in the LAN pool it sees at least that. Scripts get the silence of Consul's command.
+    // The LAN pool always contains the agent itself, so an empty list means that ACLs filtered it. Only terminals get
+    // the warning, because scripts expect no output, as from Consul.
     if (io.isTTY && !listed?.length && !values.wan && !values.segment) {
       warn('No member may be seen with this token: it needs node:read. Give one with -token, or CONSUL_HTTP_TOKEN');
     }
@@ -108,9 +109,9 @@ async function statusFilter(pattern: string): Promise<(status: string) => boolea
   }
 }
 
-/** undefined from an agent of Consul: its members are listed all the same. */
+/** Returns undefined for a Consul agent, which lacks the endpoint. Its members are still listed. */
 async function statesOf(client: AgentClient): Promise<readonly DatacenterState[] | undefined> {
-  // Few ask for it, and the command is to start quickly.
+  // The import is lazy, because this option is rare and the command must start quickly.
   const { datacenterStates } = await import('../shared/datacenter-status.ts');
   return await datacenterStates(client).catch(() => undefined);
 }

@@ -39,7 +39,7 @@ export const operatorAutopilotSetConfig = command({
       ...(values['min-quorum'] !== undefined && { MinQuorum: values['min-quorum'] }),
       ...(stabilization !== undefined && { ServerStabilizationTime: formatGoDurationMs(stabilization) }),
     };
-    // Only if nobody else changed them meanwhile.
+    // Compare-and-set prevents overwriting a concurrent change.
     const written = await attempt(
       'Error setting Autopilot configuration',
       agent.ok('PUT', autopilotPath, { query: { cas: old.ModifyIndex }, body: encodeGoJson(settings) }),

@@ -14,7 +14,7 @@ import {
 } from '../host-view/index.ts';
 import { writeJson } from '../json-output.ts';
 
-/** All pass, something does not, there is no answer. */
+/** The exit codes for all services passing, for at least one not passing, and for a failed query. */
 const exitCodes = { well: 0, trouble: 1, silent: 2 } as const;
 
 export const ps = command({
@@ -36,7 +36,7 @@ export const ps = command({
     const host = await readHost(client()).catch((error: unknown) => {
       throw failed(whyNoAnswer(error), error);
     });
-    // Programs that show what others print, as watch, tell their width by the environment.
+    // Programs that display another program's output, such as `watch`, pass their width in COLUMNS.
     const width = io.terminal?.size().columns ?? (Number(io.env.COLUMNS) || Infinity);
     const look = { marks: marksFor(io.env), width, nowMs: Date.now() };
     const http = values['http-addr'];

@@ -15,7 +15,7 @@ import { clientFlags, formatFlag, wantsJson } from '../flags.ts';
 import { writeJson } from '../json-output.ts';
 import { mappingFlags, noMetrics, registratorWorld } from '../shared/registrator-flags.ts';
 
-/** An agent that lists thousands of containers takes a while; one that says nothing at all is not waited for, ms. */
+/** The timeout for querying the agent, in ms. It is long because listing thousands of containers takes time. */
 const agentTimeoutMs = 20_000;
 const notFound = 404;
 
@@ -53,14 +53,17 @@ export const registratorExplain = command({
 });
 
 interface Told {
-  /** Where the agent is. */
+  /** The agent's address. */
   readonly agent: string;
-  /** Those that somebody changed, as in a configuration. */
+  /** The non-default settings, in configuration file syntax. */
   readonly settings: string;
   readonly explanations: readonly Explanation[];
 }
 
-/** What the running agent did; else why it cannot be told. @throws CliError for a container that is not there */
+/**
+ * Returns the running agent's explanations, or the reason why they are unavailable.
+ * @throws CliError if the container does not exist.
+ */
 async function askAgent(client: AgentClient, container: string | undefined): Promise<Told | string> {
   const path = `/v1/agent/registrator${container === undefined ? '' : `/${container}`}`;
   let view: RegistratorView;
@@ -88,7 +91,7 @@ async function askAgent(client: AgentClient, container: string | undefined): Pro
   };
 }
 
-/** Those that are not the defaults, as they are written in a configuration: `internal = true, exclude = ["*-x"]`. */
+/** Formats the non-default settings in configuration file syntax: `internal = true, exclude = ["*-x"]`. */
 function changedSettings(settings: RegistratorConfig): string {
   const defaults = registratorConfig({}, false, (_, text) => parseGoDurationMs(text));
   return Object.entries(settings)
@@ -103,7 +106,9 @@ function changedSettings(settings: RegistratorConfig): string {
     .join(', ');
 }
 
-/** The same mapping as the registrator's, with the settings of this command line; the client is only named. */
+/**
+ * Runs the registrator's mapping locally with the settings of this command line. It sends no request through `client`.
+ */
 async function derive(
   io: CliIo,
   values: ValuesOf<typeof mappingFlags>,

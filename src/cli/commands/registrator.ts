@@ -8,11 +8,11 @@ import { oneOf } from '../flags.ts';
 import { mappingFlags, noMetrics, registratorWorld } from '../shared/registrator-flags.ts';
 import { writeVersion } from './version.ts';
 
-/** Exit code of a wrong command line, as the reference program has it. */
+/** The exit code for an invalid command line, as in gliderlabs/registrator. */
 const usageExitCode = 2;
-/** Wait between two tries to reach the agent at the start, ms. */
+/** The default delay between attempts to reach the agent at startup, in ms. */
 const retryIntervalMsDefault = 2000;
-/** Period of a timer that does nothing but keep the process, ms. */
+/** The interval of the no-op timer that keeps the process alive, in ms. */
 const aliveMs = 60_000;
 
 export const registrator = command({
@@ -66,7 +66,8 @@ export const registrator = command({
     const client = backendClient(io, uri, clock);
     const ending = new AbortController();
     const removeHandler = io.onSignal((signal) => ending.abort(new Error(signal)));
-    // Waiting for a retry or for containers must not end the process: the clock's timers do not keep it.
+    // The clock's timers are unreferenced, so this interval keeps the process alive while it waits for a retry or for
+    // containers.
     const alive = setInterval(() => undefined, aliveMs);
     try {
       const world = await registratorWorld(values, io.env, logger);
@@ -108,7 +109,7 @@ function checkTtl(ttl: number, refresh: number): void {
   if (ttl > 0 && ttl <= refresh) throw new CliError('-ttl must be greater than -ttl-refresh');
 }
 
-/** @throws CliError for schemes of stores that are no agents. */
+/** @throws CliError if the URI scheme is not one of the Consul schemes. */
 function backendClient({ env }: CliIo, uri: string, clock: SystemClock): AgentClient {
   const [, scheme, rest = ''] = /^([a-z\d-]+):\/\/(.*)$/i.exec(uri) ?? [];
   const addresses: Readonly<Record<string, ClientFlags>> = {
@@ -128,7 +129,7 @@ function backendClient({ env }: CliIo, uri: string, clock: SystemClock): AgentCl
   );
 }
 
-/** The reference program's ping: the agent answers and knows a server. */
+/** Waits until the agent responds to `/v1/status/leader`, like the startup ping of gliderlabs/registrator. */
 async function reachAgent(
   client: AgentClient,
   attempts: number,

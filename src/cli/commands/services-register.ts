@@ -60,9 +60,9 @@ export const servicesRegister = command({
   },
 });
 
-/** `host`, `host:port`, `[v6]` or `[v6]:port`. */
+/** Parses `host`, `host:port`, `[v6]` or `[v6]:port`. */
 function parseServiceAddress(key: string, text: string): ServiceAddress {
-  // Without brackets the last group could be taken for a port.
+  // In an IPv6 address without brackets, the last group must not be parsed as a port.
   if (isIPv6(text)) return { Address: text, Port: 0 };
   const found = /^(?:\[([^\]]+)\]|([^:[\]]+))(?::(\d+))?$/.exec(text);
   const port = Number(found?.[3] ?? 0);

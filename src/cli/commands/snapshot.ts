@@ -1,4 +1,4 @@
-/** `snapshot`: all state of the servers in a file. */
+/** The `snapshot` commands save the servers' state to a file, restore it and inspect it. */
 import { createWriteStream, readFileSync, renameSync, rmSync } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
 import { goFileError } from '../../api-client/index.ts';
@@ -9,12 +9,15 @@ import { checkReadable, verifySnapshot } from '../shared/snapshot-archive.ts';
 import { formatTable } from '../terminal-text.ts';
 
 const path = '/v1/snapshot';
-/** A large state takes its time to be restored; longer than this is a dead peer, ms. */
+/** The timeout of a restore, in ms. It is long because restoring a large state is slow. */
 const restoreTimeoutMs = 3600 * 1000;
-/** A snapshot holds all secrets of the cluster: only its owner may read it. */
+/** Only the owner may read a snapshot, because it contains all secrets of the cluster. */
 const snapshotMode = 0o600;
 
-/** The only operand. @throws CliError */
+/**
+ * Returns the only positional argument.
+ * @throws CliError
+ */
 function fileOf(args: readonly string[]): string {
   const [file] = args;
   if (file === undefined) throw new CliError('Missing FILE argument');
@@ -36,7 +39,7 @@ const save = command({
       'Error saving snapshot',
       client().stream('GET', path, { query: { stale: values.stale } }),
     );
-    // Under its name there is never anything but a whole and verified snapshot.
+    // The download goes to a temporary file, so the target file is always a complete, verified snapshot.
     const part = `${file}.unverified.tmp${process.pid}`;
     try {
       await pipeline(body, createWriteStream(part, { mode: snapshotMode })).catch((error: unknown) => {

@@ -1,4 +1,4 @@
-/** `tls`: certificates for agents, signed by an authority of one's own. Needs no agent. */
+/** The `tls` commands create a private certificate authority and agent certificates. They do not need an agent. */
 import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { goFileError } from '../../api-client/index.ts';
@@ -9,14 +9,14 @@ import { SystemRandom } from '../../platform/system-random.ts';
 import { CliError, command } from '../command.ts';
 
 const dayMs = 24 * 3600 * 1000;
-/** Certificates begin so long before now, for machines whose clocks are behind. */
+/** Certificates are backdated by this time, for machines whose clocks are behind. */
 const backdatingMs = 60_000;
 const caDaysDefault = 1825;
 const certificateDaysDefault = 365;
-/** A certificate may be shown to everybody, its key to nobody. */
+/** Certificates are public, but only the owner may read a key. */
 const certificateMode = 0o644;
 const keyMode = 0o600;
-/** Certificates of a kind in one folder: the number in the names of the files. */
+/** The limit of the sequence number in the file names of one kind of certificate. */
 const certificatesMax = 100;
 
 function daysFlag(days: number) {
@@ -134,14 +134,14 @@ function newKey(): KeyObject {
   return generateKeyPairSync('ec', { namedCurve: 'prime256v1' }).privateKey;
 }
 
-/** 128 random bits. */
+/** Returns a random 128-bit serial number. */
 function newSerial(): bigint {
   return BigInt(`0x${Buffer.from(new SystemRandom().bytes(16)).toString('hex')}`);
 }
 
 type FilePair = readonly [certificate: string, key: string];
 
-/** The first names with that beginning which nothing has. */
+/** Returns the first numbered pair of file names with this prefix that does not exist yet. */
 function freeFiles(prefix: string): FilePair {
   for (let number = 0; number < certificatesMax; number++) {
     const files: FilePair = [`${prefix}-${number}.pem`, `${prefix}-${number}-key.pem`];
@@ -185,7 +185,7 @@ function save(
   write(keyFile, key.export({ type: 'sec1', format: 'pem' }) as string, keyMode);
 }
 
-/** @throws CliError for what is no address. */
+/** @throws CliError if `text` is not an IP address. */
 function checkedAddress(text: string): string {
   if (parseIp(text) === undefined) throw new CliError(`-additional-ipaddress must be an IP address, not "${text}"`);
   return text;

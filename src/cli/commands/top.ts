@@ -17,9 +17,9 @@ import {
   withHost,
 } from '../top/index.ts';
 
-/** What changes by itself is drawn at most four times a second; a key is answered at once. */
+/** The minimum time between redraws for data changes, in ms. A key press redraws immediately. */
 const drawMs = 250;
-/** The clock and the ages on the screen go on, ms. */
+/** The interval at which the clock and the ages on the screen are updated, in ms. */
 const tickMs = 1_000;
 
 export const top = command({
@@ -62,7 +62,7 @@ export const top = command({
       });
     };
     const end = new AbortController();
-    /** Ends the questions about the cluster, which are asked only while it is shown. */
+    /** Cancels the cluster queries, which run only while a cluster list is shown. */
     let cluster: AbortController | undefined;
     const followWhatIsShown = (): void => {
       if (state.list === 'host') {

@@ -22,12 +22,12 @@ export const validate = command({
     try {
       const loaded = readFiles(args, format === undefined ? {} : { 'config-format': format });
       ({ warnings } = loaded);
-      // The agent is much to load, and no other command needs it.
+      // The agent is loaded lazily, because it is large and no other command needs it.
       const { requireStartable } = await import('../../agent/index.ts');
       try {
         requireStartable(loaded.config);
       } catch (error) {
-        // The built program has the agent in a file of its own, with a class of its own.
+        // In the bundle, the agent's chunk has its own copy of ConfigError, so `instanceof` would fail.
         const isConfigError = error instanceof Error && error.name === 'ConfigError';
         throw isConfigError ? withPlace(error as ConfigError, loaded.placeOf) : error;
       }
@@ -41,7 +41,7 @@ export const validate = command({
   },
 });
 
-/** Files without a data directory are a part of a configuration, such as a block to be put beside others: checked, too. */
+/** Reads the files. Without a data directory they are treated as a configuration fragment and are still validated. */
 function readFiles(paths: readonly string[], flags: AgentFlags): LoadedConfig {
   try {
     return readConfig(flags, paths);

@@ -1,7 +1,7 @@
 import { type CliIo, command, type VersionInfo } from '../command.ts';
 import { formatFlag, wantsJson } from '../flags.ts';
 
-/** Gossip protocol versions; parsers of this output expect the sentence below word for word. */
+/** The gossip protocol versions. Programs that parse the output expect the exact sentence below. */
 const protocol = { Default: 2, Min: 2, Max: 3 } as const;
 
 export const version = command({
@@ -26,7 +26,7 @@ export function writeVersion(io: CliIo, { version, revision, consul }: VersionIn
   io.stdout.write(`${lines.join('\n')}\n`);
 }
 
-/** Indent of the reference program's `version -format=json`, blanks. */
+/** The indentation of Consul's `version -format=json`, in spaces. */
 const jsonIndent = 3;
 
 function writeVersionJson(io: CliIo, { version, revision, consul }: VersionInfo): void {

@@ -1,11 +1,11 @@
 /**
- * The commands that people, scripts and probes run again and again. Each file here is built into a part of the program
- * with its commands and nothing else: what is not read need not be compiled, or taken back from V8's cache. A command
- * here must not be the first words of another.
+ * Entry points for the commands that users, scripts and health probes run frequently. Each file in this folder is built
+ * into a chunk with only its commands, so that less code is compiled or loaded from V8's code cache. The name of a
+ * command in these chunks must not be a prefix of another command's name.
  */
 import type { RunProcess } from '../process-main.ts';
 
-/** The part that a command line with this first word begins with. */
+/** Loads the chunk for a command line that starts with `word`. */
 export function partFor(word: string | undefined): Promise<{ readonly runProcess: RunProcess }> {
   switch (word) {
     case 'agent':

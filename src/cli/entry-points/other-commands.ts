@@ -1,4 +1,4 @@
-// For all other words: their commands come with the table.
+// The entry point for all other commands, which are loaded with the command table.
 import { processOf } from '../process-main.ts';
 
 export const runProcess = processOf([]);

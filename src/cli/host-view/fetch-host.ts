@@ -1,15 +1,15 @@
-/** What an agent tells of its host, brought together for the terminal. */
+/** Fetches the state of an agent's host and combines it for display in the terminal. */
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
 import type { AgentSelf, RegistratorView, TimelineView } from '../../http/index.ts';
 import type { HealthCheck, NodeService, TimelineEvent } from '../../model/index.ts';
 import { type AskedAt, type HostView, hostView } from '../../views/index.ts';
 
-/** The answers as they come. */
+/** The unprocessed API responses. */
 export interface HostAnswers {
   readonly self: Pick<AgentSelf, 'Config' | 'DebugConfig' | 'Member'>;
   readonly services: Readonly<Record<string, NodeService>>;
   readonly checks: Readonly<Record<string, HealthCheck>>;
-  /** Undefined from agents that register no containers, as Consul's own. */
+  /** Undefined if the agent has no registrator endpoint, as with Consul. */
   readonly registrator: RegistratorView | undefined;
   readonly timeline: TimelineView | undefined;
 }
@@ -18,11 +18,11 @@ export interface Host {
   readonly name: string;
   readonly datacenter: string;
   readonly view: HostView;
-  /** Containers that do not run, and why: "the container is exited (exit code 1)". */
+  /** The containers that are not running, with a reason such as "the container is exited (exit code 1)". */
   readonly ended: readonly { readonly name: string; readonly reason: string }[];
   readonly events: readonly TimelineEvent[];
   readonly isRegistering: boolean;
-  /** Why containers cannot be told, a sentence an engine. */
+  /** One error message for each engine whose containers cannot be listed. */
   readonly silent: readonly string[];
   readonly askedAt: AskedAt;
 }
@@ -38,7 +38,7 @@ export async function readHost(agent: AgentClient): Promise<Host> {
   return hostOf({ self, services, checks, registrator, timeline }, agent.endpoint);
 }
 
-/** Undefined for what the agent does not know. */
+/** Resolves to undefined if the agent responds with 404. */
 export async function ifThere<T>(answer: Promise<T>): Promise<T | undefined> {
   try {
     return await answer;
@@ -79,7 +79,10 @@ export function hostOf(answers: HostAnswers, endpoint: string): Host {
   };
 }
 
-/** Where questions go: to the address that was asked; the ports as the agent, also Consul's, tells them. */
+/**
+ * Returns the target for example queries. The host is the one that was queried, and the ports come from the agent's
+ * debug configuration, in Portolan's or Consul's format.
+ */
 function askedAt(endpoint: string, debug: Readonly<Record<string, unknown>>): AskedAt {
   const known = (ours: string, consuls: string): unknown => debug[ours] ?? debug[consuls];
   const dnsPort = Number(known('ports.dns', 'DNSPort') ?? 0);
@@ -95,7 +98,7 @@ function askedAt(endpoint: string, debug: Readonly<Record<string, unknown>>): As
   };
 }
 
-/** Why the agent does not tell, with what to do where that is known. */
+/** Formats a failed agent query, and names the required ACL rule if access was denied. */
 export function whyNoAnswer(error: unknown): string {
   const { message } = error as Error;
   const refusal = error instanceof UnexpectedResponseError && error.status === 403;

@@ -1,15 +1,15 @@
-/** What the coast is drawn with, as the terminal's locale has it. */
+/** The characters that draw a split table, which depend on the terminal's locale. */
 import type { State } from '../../views/index.ts';
 
 export interface Marks {
-  /** A harbour in the coast for each state; the coast runs on without one. */
+  /** The status glyph that replaces the divider, for each state. For `none` the divider continues. */
   readonly harbours: Readonly<Record<State, string>>;
   readonly coast: string;
-  /** A horizontal line, and where it meets the coast from below and from above. */
+  /** The horizontal rule. The next two fields are its junctions with a divider below it and above it. */
   readonly rule: string;
   readonly over: string;
   readonly under: string;
-  /** Stands for what is left out. */
+  /** Marks truncated text. */
   readonly more: string;
 }
 
@@ -30,7 +30,10 @@ const typed: Marks = {
   more: '~',
 };
 
-/** Locales without UTF-8 have no such characters, and those of East Asia draw them two cells wide. */
+/**
+ * Returns ASCII glyphs for non-UTF-8 locales, which lack the Unicode ones, and for East Asian locales, which draw them
+ * two cells wide.
+ */
 export function marksFor(env: NodeJS.ProcessEnv): Marks {
   const locale = env.LC_ALL || env.LC_CTYPE || env.LANG || '';
   return /utf-?8/i.test(locale) && !/^(?:zh|ja|ko)/i.test(locale) ? drawn : typed;

@@ -1,4 +1,4 @@
-/** What a line of the host says of itself, in words for a terminal. */
+/** Accessors that format a host row for the terminal. */
 import { countStates, type HostLine, type HostView, hostPort, sentenceOf } from '../../views/index.ts';
 import { type Line, say, type Tone } from './styled-text.ts';
 
@@ -10,10 +10,10 @@ export const tagsOf = ({ service, own }: HostLine): readonly string[] => service
 export const toneOf = (state: string): Tone | undefined =>
   state === 'critical' || state === 'warning' ? state : undefined;
 
-/** Reasons that begin like this go on a sentence about the port. */
+/** Matches skip reasons that can follow "port N is". */
 const aboutPort = /^(?:not published|published|bound) /;
 
-/** Why it is not registered, as a sentence without its end. */
+/** Returns why the row is not registered, as a sentence without a full stop. */
 export function reasonOf({ skipped }: HostLine): string {
   if (skipped === undefined) return '';
   const { port, reason } = skipped;
@@ -21,7 +21,7 @@ export function reasonOf({ skipped }: HostLine): string {
   return aboutPort.test(reason) ? `port ${port} is ${reason}` : `port ${port}: ${reason}`;
 }
 
-/** What is the matter on this host: in numbers, or in a sentence where there is room for one. */
+/** Summarizes the host's health as counts, or as a sentence if the terminal is wide. */
 export function matterOf(view: HostView, isRegistering: boolean, isWide: boolean): Line {
   const { critical, warning, none, passing } = countStates(view);
   const counts = [

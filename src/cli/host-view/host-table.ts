@@ -1,12 +1,14 @@
-/** The coast of a host: containers on land, the services that they became at sea. Pure. */
+/**
+ * Renders a host as a split table, with containers on the left and their services on the right. The functions are pure.
+ */
 import { count, gist, type HostLine, type HostView, some, span } from '../../views/index.ts';
 import { addressOf, nameOf, reasonOf, tagsOf } from './host-row.ts';
 import { type Coast, type Column, drawShore, type Look } from './split-table.ts';
 
-/** From this width on (cells), image, age, tags and what checks say have columns. */
+/** The minimum width, in cells, at which the image, age, tags and check output get columns. */
 const wideFrom = 140;
 
-/** What goes nowhere in particular is as for a usual terminal. */
+/** Output of unlimited width, such as a pipe, uses the narrow layout. */
 export const isWide = (width: number): boolean => width >= wideFrom && width !== Infinity;
 
 const port: Column<HostLine> = { head: 'PORT', text: (line) => line.port };
@@ -21,7 +23,7 @@ function saidBy({ checks, state }: HostLine): string {
 }
 
 export function drawCoast({ lines, meant, ended }: HostView, look: Look): Coast {
-  /** Of a container with several ports, the first line has what all have. */
+  /** A column for a container attribute. It is shown only in the first row of a container with several ports. */
   const ofContainer = (head: string, text: (container: NonNullable<HostLine['container']>) => string) => ({
     head,
     text: ({ isFirst, container }: HostLine) => (isFirst && container !== undefined ? text(container) : ''),

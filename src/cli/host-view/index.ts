@@ -1,4 +1,4 @@
-/** This host as `ps` and `top` draw it. */
+/** Fetches and renders the host view for `ps` and `top`. */
 export { cutLine, type Line, padLine, printable, say, widthOfLine, write } from './styled-text.ts';
 export { drawCoast, isWide } from './host-table.ts';
 export { explanation, type ExplanationOptions, joined, type Section } from './row-details.ts';

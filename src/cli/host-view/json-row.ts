@@ -1,4 +1,4 @@
-/** A line of the host as data, for `-format=json`. */
+/** Converts a host row to the data that `-format=json` prints. */
 import type { HostLine } from '../../views/index.ts';
 import { addressOf, nameOf, tagsOf } from './host-row.ts';
 

@@ -1,4 +1,6 @@
-/** What `ps` prints: the host with all its containers, or all about one of them. Pure. */
+/**
+ * Renders the output of `ps`, which is either all containers of the host or the details of one. The functions are pure.
+ */
 import { curlLine, digLine, type HostLine, shell } from '../../views/index.ts';
 import type { Host } from './fetch-host.ts';
 import { matterOf, nameOf } from './host-row.ts';
@@ -7,15 +9,15 @@ import { explanation, joined } from './row-details.ts';
 import type { Look } from './split-table.ts';
 import { type Line, printable, say, wrapped } from './styled-text.ts';
 
-/** What is read keeps to this width where nothing else sets one, cells. */
+/** The maximum width of wrapped text, in cells. */
 const textWidthMax = 80;
-/** Between two things to copy in one line, cells. */
+/** The gap between two example commands on the footer line, in cells. */
 const footGap = 6;
 
 const paragraph = (text: string, width: number): Line[] =>
   wrapped(printable(text), Math.min(width, textWidthMax)).map((part) => [say(part)]);
 
-/** @param flags options that reach the same agent again, for lines to copy */
+/** @param flags The connection flags to include in example commands, so that they reach the same agent. */
 export function hostPage(host: Host, look: Look, flags: string): readonly Line[] {
   const { view, isRegistering, silent } = host;
   const matter: Line = [say(`${host.name}: `), ...matterOf(view, isRegistering, isWide(look.width))];
@@ -47,7 +49,10 @@ export function hostPage(host: Host, look: Look, flags: string): readonly Line[]
 
 export const askLine = (name: string, { askedAt }: Host): string => digLine(name, askedAt) ?? curlLine(name, askedAt);
 
-/** The lines of a container, or those of a service, each by name or ID; none when there is neither. */
+/**
+ * Returns the rows of the container with this name or ID, or else those of the service. The result is empty if neither
+ * exists.
+ */
 export function linesOf({ view }: Host, wanted: string): readonly HostLine[] {
   const ofContainer = view.lines.filter(({ container }) => {
     return container !== undefined && (container.name === wanted || wanted.startsWith(container.id));
@@ -59,14 +64,14 @@ export function linesOf({ view }: Host, wanted: string): readonly HostLine[] {
       });
 }
 
-/** Whether everything passes: on the whole host, or of what is called like this. */
+/** Returns whether all rows pass, either on the whole host or for the given container or service. */
 export function isWell(host: Host, wanted: string | undefined): boolean {
   const lines = wanted === undefined ? host.view.lines : linesOf(host, wanted);
   const hasEnded = lines.length === 0 && host.ended.some(({ name }) => name === wanted);
   return !hasEnded && lines.every(({ state }) => state === 'passing');
 }
 
-/** Undefined when nothing here is called like this. */
+/** Renders the details of a container or service, or returns undefined if none has this name. */
 export function containerPage(host: Host, wanted: string, look: Look): readonly Line[] | undefined {
   const { events, askedAt } = host;
   const lines = linesOf(host, wanted);

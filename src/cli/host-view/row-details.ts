@@ -1,6 +1,7 @@
 /**
- * One line of the host in full: how it is, what its checks say, what happened just before, where each value comes from
- * and what changes it. Pure; sections of lines, so that who has little room may leave out what is between them.
+ * Renders the details of one host row: its state, check output, preceding events, and the source of each value with the
+ * setting that changes it. The functions are pure and return sections, so that a caller with little space can omit the
+ * blank lines between them.
  */
 import type { HealthCheck, TimelineEvent } from '../../model/index.ts';
 import type { Setting } from '../../registrator/index.ts';
@@ -25,15 +26,15 @@ export interface ExplanationOptions {
   readonly events: readonly TimelineEvent[];
   readonly askedAt: AskedAt;
   readonly nowMs: number;
-  /** Cells a line may take; lines to copy are never broken. */
+  /** The maximum line width, in cells. Lines meant for copying are never wrapped. */
   readonly width: number;
 }
 
-/** Text that is read keeps to this width also where there is more, cells. */
+/** The maximum width of wrapped text, in cells, even on a wider terminal. */
 const textWidthMax = 100;
-/** Reasons have at least this much, cells. */
+/** The minimum width of the reason column, in cells. */
 const becauseWidthMin = 20;
-/** Values longer than this have a line of their own, so that they do not push the reasons to the right, cells. */
+/** A value wider than this, in cells, gets its own line so that it does not push the reason column to the right. */
 const valueWidthMax = 32;
 
 export type Section = readonly Line[];
@@ -77,7 +78,7 @@ function registered(line: HostLine, { events, askedAt, nowMs }: ExplanationOptio
   return [[head, ...said, ...earlier], table(decisions, width), ask.map((each) => [say(each)])];
 }
 
-/** What a check said, line by line, with its name where there are others. */
+/** Formats a check's output, with the check's name if the service has several checks. */
 function saidBy({ Name, Status, Output }: HealthCheck, isNamed: boolean, width: number): Line[] {
   const lines = Output.trim()
     .split(/\r\n|\r|\n/)
@@ -86,7 +87,7 @@ function saidBy({ Name, Status, Output }: HealthCheck, isNamed: boolean, width: 
   return isNamed ? [[say(`  ${Name}, `), say(Status, toneOf(Status)), say(':')], ...output] : output;
 }
 
-/** Columns of what, value and reason; long reasons go on below themselves. */
+/** Formats rows of field, value and reason. Long reasons wrap within their column. */
 function table(rows: readonly (readonly string[])[], width: number): Line[] {
   const cells = rows.map((row) => row.map(printable));
   const widthAt = (column: number): number =>
@@ -123,7 +124,7 @@ function notRegistered(line: HostLine, set: readonly Setting[], width: number): 
   return [head, paragraph(where, width), copied(snippetOf(best, container)), then, instead];
 }
 
-/** A setting in a few words: `SERVICE_INTERNAL=true`. */
+/** Formats a setting in short form, such as `SERVICE_INTERNAL=true`. */
 function assignment({ what, name, value = 'VALUE', key }: Setting): string {
   switch (what) {
     case 'label':
@@ -137,7 +138,7 @@ function assignment({ what, name, value = 'VALUE', key }: Setting): string {
   }
 }
 
-/** The lines of all sections, with an empty one between them where there is room. */
+/** Concatenates the sections, optionally separated by blank lines. */
 export function joined(sections: readonly Section[], isAiry: boolean): Line[] {
   return sections.flatMap((section, index) => (isAiry && index > 0 ? [[], ...section] : section));
 }

@@ -1,50 +1,50 @@
 /**
- * Any list as a coast for a terminal: columns on land end at the shore, columns at sea begin there, and between them each
- * row has its harbour. Pure: texts in, lines out.
+ * Renders a list as a split table for the terminal. Each row has right-aligned columns, a status glyph on the divider,
+ * and left-aligned columns. The functions are pure.
  */
 import type { State } from '../../views/index.ts';
 import type { Marks } from './glyphs.ts';
 import { toneOf } from './host-row.ts';
 import { cut, cutLine, type Line, type Piece, printable, say, type Tone, widthOf } from './styled-text.ts';
 
-/** Columns that have to give way keep this much, cells. */
+/** The minimum width of a column that is shrunk to fit, in cells. */
 const shrunkMin = 12;
-/** Text behind the last column keeps this much, cells. */
+/** The minimum width of the text after the last column, in cells. */
 const tailMin = 24;
 const gap = 2;
 
 export interface Look {
   readonly marks: Marks;
-  /** Cells of the terminal; Infinity where nobody minds. */
+  /** The terminal width in cells, or Infinity for no limit. */
   readonly width: number;
   readonly nowMs: number;
-  /** Only these items are drawn, from the first to before the last; the others still have a say in the widths. */
+  /** The range of items to draw, with an exclusive end. The other items still affect the column widths. */
   readonly part?: readonly [number, number];
 }
 
 export interface Column<T> {
   readonly head: string;
   readonly text: (item: T) => string;
-  /** Gives way where the width does not do. */
+  /** Whether the column shrinks when the table is too wide. */
   readonly isSoft?: boolean;
-  /** Begins with the state, which has a colour in trouble. */
+  /** Whether the text starts with the state, which is coloured if it is warning or critical. */
   readonly isHealth?: boolean;
 }
 
 export interface Columns<T> {
   readonly land: readonly Column<T>[];
   readonly sea: readonly Column<T>[];
-  /** Behind the last column, as long as there is room. */
+  /** A column after the last one that fills the remaining width. */
   readonly tail?: Column<T>;
   readonly stateOf: (item: T) => State;
-  /** In the place of all columns at sea. */
+  /** Text that replaces all columns on the right. */
   readonly instead?: (item: T) => string | undefined;
-  /** In a line of its own, below the second column at sea. */
+  /** Text for an extra line, aligned with the second column on the right. */
   readonly below?: (item: T) => string;
 }
 
 export interface CoastRow {
-  /** Place of its item in the list; -1 for what belongs to none. */
+  /** The index of the row's item, or -1 for the footer row. */
   readonly at: number;
   readonly line: Line;
 }
@@ -52,11 +52,11 @@ export interface CoastRow {
 export interface Coast {
   readonly head: Line;
   readonly rows: readonly CoastRow[];
-  /** Cell of the shore itself, from 0. */
+  /** The zero-based cell position of the divider. */
   readonly shore: number;
 }
 
-/** @param last a line for what has none of its own, "" for nothing */
+/** @param last The text of a footer row, or "" for none. */
 export function drawShore<T>(items: readonly T[], what: Columns<T>, last: string, look: Look): Coast {
   const { marks, width, part: [from, to] = [0, items.length] } = look;
   const { land, sea, tail, stateOf, instead, below } = what;
@@ -67,7 +67,7 @@ export function drawShore<T>(items: readonly T[], what: Columns<T>, last: string
     const own = texts.filter((_, at) => index < land.length || others[at] === undefined);
     return own.reduce((most, cells) => Math.max(most, widthOf(cells[index]!)), head.length);
   });
-  // Between the columns, before the first, and the shore with its mark.
+  // The space for a gap before each column and for the divider with its glyph.
   const around = gap * columns.length + 2;
   fit(columns, widths, width - around - (tail === undefined ? 0 : gap + tailMin));
 
@@ -81,7 +81,7 @@ export function drawShore<T>(items: readonly T[], what: Columns<T>, last: string
       const index = land.length + column;
       const text = cut(cells[index] ?? '', widths[index]!, marks.more);
       const isLast = tail === undefined && column === sea.length - 1;
-      // Nothing is behind the last column, so that it may use the whole width.
+      // The last column is not padded, so it can use the full width.
       const space = say(isLast ? '' : ' '.repeat(gap + widths[index]! - widthOf(text)));
       if (isHealth !== true) return [say(text), space];
       return [say(text.slice(0, state.length), toneOf(state)), say(text.slice(state.length)), space];
@@ -111,7 +111,7 @@ export function drawShore<T>(items: readonly T[], what: Columns<T>, last: string
   return { head, rows, shore: land.reduce((sum, _, index) => sum + gap + widths[index]!, 1) };
 }
 
-/** Takes from the widest soft column, cell by cell, until all fit. */
+/** Shrinks the widest shrinkable column one cell at a time until the table fits. */
 function fit(columns: readonly { readonly isSoft?: boolean }[], widths: number[], room: number): void {
   for (const [index, width] of widths.entries()) widths[index] = Math.min(width, Math.max(room, shrunkMin));
   for (let missing = widths.reduce((sum, width) => sum + width, 0) - room; missing > 0; missing--) {

@@ -1,9 +1,9 @@
 /**
- * Lines for a terminal as data: pieces of text with a tone, measured in cells. Everything passes {@link say}, so names and
- * outputs that hold control sequences, or turn the direction of writing, are shown and never obeyed.
+ * Represents terminal lines as spans of styled text, measured in cells. All text passes through {@link styled}, which
+ * replaces control and bidirectional characters, so that names and check output cannot control the terminal.
  */
 
-/** Trouble alone is coloured; the rest is quieter or not. */
+/** Only problems are coloured. Other text is dim, bold or plain. */
 export type Tone = 'critical' | 'warning' | 'dim' | 'strong';
 
 export interface Piece {
@@ -14,16 +14,19 @@ export type Line = readonly Piece[];
 
 const codes: Readonly<Record<Tone, string>> = { critical: '1;31', warning: '33', dim: '2', strong: '1' };
 
-/** Control, format and half characters, and separators of lines: none has a cell of its own, many mean a command. */
+/**
+ * Control and format characters, lone surrogates and line separators. They have no width and many act as terminal
+ * commands.
+ */
 const unprintable = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/gu;
-/** Characters that lie on the one before them. */
+/** Combining marks, which have zero width. */
 const marks = /[\p{Mn}\p{Me}]/u;
-/** Characters of two cells: scripts of East Asia, their full forms, and emoji. */
+/** Characters that are two cells wide: East Asian scripts, fullwidth forms and emoji. */
 const wide =
   /[\p{Emoji_Presentation}\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97c\uac00-\ud7a3\uf900-\ufaff\ufe10-\ufe19\ufe30-\ufe6f\uff01-\uff60\uffe0-\uffe6\u{17000}-\u{18cff}\u{1b000}-\u{1b2ff}\u{20000}-\u{3fffd}]/u;
 const ascii = /^[ -~]*$/;
 
-/** Text of anybody as a terminal may have it. */
+/** Makes untrusted text safe to print on a terminal. */
 export function printable(text: string): string {
   return ascii.test(text) ? text : text.replaceAll('\t', ' ').replaceAll(unprintable, '?');
 }
@@ -37,7 +40,7 @@ function cellsOf(character: string): number {
   return wide.test(character) ? 2 : marks.test(character) ? 0 : 1;
 }
 
-/** Cells that a printable text takes. */
+/** Returns the width of printable text, in cells. */
 export function widthOf(text: string): number {
   if (ascii.test(text)) return text.length;
   let width = 0;
@@ -45,7 +48,7 @@ export function widthOf(text: string): number {
   return width;
 }
 
-/** Of the beginning of `text`, what fits into `width` cells. */
+/** Returns the longest prefix of `text` that fits into `width` cells. */
 function fitting(text: string, width: number): string {
   if (ascii.test(text)) return text.slice(0, Math.max(0, width));
   let used = 0;
@@ -58,7 +61,7 @@ function fitting(text: string, width: number): string {
   return shown;
 }
 
-/** At most `width` cells; `more` stands for what is left out. */
+/** Truncates `text` to `width` cells and marks the truncation with `more`. */
 export function cut(text: string, width: number, more: string): string {
   return widthOf(text) <= width ? text : fitting(text, width - more.length) + fitting(more, width);
 }
@@ -73,7 +76,7 @@ export function cutLine(line: Line, width: number, more: string): Line {
   let left = width;
   for (const piece of line) {
     const size = widthOf(piece.text);
-    // The last piece that has room for more than the sign of what is left out.
+    // This span would leave no room for the truncation mark, so the line is cut here.
     if (size > left - more.length) {
       shown.push({ ...piece, text: cut(`${piece.text}${more}`, left, more) });
       break;
@@ -89,7 +92,7 @@ export function padLine(line: Line, width: number): Line {
   return missing > 0 ? [...line, { text: ' '.repeat(missing) }] : line;
 }
 
-/** The line as it goes to the terminal, without spaces at its end. */
+/** Converts the line to terminal output, without trailing spaces. */
 export function write(line: Line, color: boolean): string {
   const last = line.findLastIndex(({ text }) => text.trimEnd() !== '');
   return line
@@ -101,7 +104,7 @@ export function write(line: Line, color: boolean): string {
     .join('');
 }
 
-/** Breaks a text between words into lines of at most `width` cells; a longer word stands alone. */
+/** Wraps text at spaces into lines of at most `width` cells. A longer word gets its own line. */
 export function wrapped(text: string, width: number): string[] {
   const lines: string[] = [];
   let line = '';

@@ -1,11 +1,13 @@
-/** Rules that somebody types: the words in them that say nothing, which the servers pass over in silence. */
+/** Warns about unknown resources in ACL rules, which the servers silently ignore. */
 import { parseHclOrJson } from '../../codec/index.ts';
 import { namedResources, singleResources } from '../../model/index.ts';
 import { suggestion } from '../suggest-command.ts';
 
 const words = [...singleResources, ...namedResources.flatMap((name) => [name, `${name}_prefix`])];
 
-/** One line for each word at the top that is no resource. A text that cannot be read is for the servers to refuse. */
+/**
+ * Returns one warning for each top-level key that is not a resource. Syntax errors are left to the servers to reject.
+ */
 export function idleRules(text: string): readonly string[] {
   if (text.trim() === '') return ['Warning: the rules are empty, so the policy gives and denies nothing.'];
   let document: unknown;

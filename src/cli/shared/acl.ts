@@ -1,6 +1,6 @@
 /**
- * What the `acl` commands share: the objects as the API shows them, how the command line names them (an ID, the
- * beginning of one, or a name), and how they are printed, table or JSON (formats as recorded).
+ * Shared code of the `acl` commands: API types, lookup by ID, ID prefix or name, and text and JSON output in the
+ * formats recorded from Consul.
  */
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
 import { attempt, CliError, type CliIo, type FlagSpecs } from '../command.ts';
@@ -31,11 +31,11 @@ export interface Grants {
   readonly Policies?: readonly AclLink[] | null;
   readonly ServiceIdentities?: readonly ServiceIdentity[] | null;
   readonly NodeIdentities?: readonly NodeIdentity[] | null;
-  /** Only servers of newer versions have them. */
+  /** Only newer servers support templated policies. */
   readonly TemplatedPolicies?: readonly TemplatedPolicy[] | null;
 }
 
-/** Indexes, and the hash that some objects have (base64). */
+/** The Raft indexes of an ACL object, and the base64 hash that some objects have. */
 export interface AclMeta {
   readonly Hash?: string;
   readonly CreateIndex: number | bigint;
@@ -44,7 +44,7 @@ export interface AclMeta {
 
 export const aclFlags = { ...serverFlags, ...namespaceFlag } as const satisfies FlagSpecs;
 
-/** For commands that print what they made or found. */
+/** The flags of commands that print an ACL object. */
 export const shownAclFlags = {
   ...aclFlags,
   ...formatFlag,
@@ -55,7 +55,7 @@ export const variableFlag = {
   var: { kind: 'list', value: 'name:VALUE', help: 'The name that the template needs.' },
 } as const satisfies FlagSpecs;
 
-/** What a token or a role may be given on the command line. */
+/** The flags that grant permissions to a token or role. */
 export const grantFlags = {
   'policy-id': {
     kind: 'list',
@@ -81,7 +81,10 @@ export const grantFlags = {
   ...variableFlag,
 } as const satisfies FlagSpecs;
 
-/** Prints as JSON in the order of `fields`, or as `pretty` says: its text and a line feed, nothing when it is empty. */
+/**
+ * Prints JSON with the fields in the order of `fields`, or the text from `pretty` and a newline. Empty text prints
+ * nothing.
+ */
 export function show<T extends object>(
   io: CliIo,
   format: string | undefined,
@@ -99,7 +102,7 @@ export function show<T extends object>(
   writeJson(io, Array.isArray(found) ? (found as readonly T[]).map(ordered) : ordered(found as T));
 }
 
-/** One `Name:   value` line; the names of a block are padded to the same width. */
+/** Formats one `Name:   value` line, with the label padded to `width`. */
 export function field(
   name: string,
   value: string | number | bigint | boolean | undefined,
@@ -109,7 +112,7 @@ export function field(
   return `${indent}${`${name}:`.padEnd(width)}${value ?? ''}\n`;
 }
 
-/** Lines of {@link AclMeta}. */
+/** Formats the fields of {@link AclMeta}. */
 export function metaFields({ Hash, CreateIndex, ModifyIndex }: AclMeta, width: number, indent = ''): string {
   return (
     (Hash === undefined ? '' : field('Hash', Buffer.from(Hash, 'base64').toString('hex'), width, indent)) +
@@ -118,7 +121,7 @@ export function metaFields({ Hash, CreateIndex, ModifyIndex }: AclMeta, width: n
   );
 }
 
-/** A titled list, nothing when it is empty. */
+/** Formats a list with a title, or returns "" for an empty list. */
 export function section(title: string, lines: readonly string[], indent = ''): string {
   return lines.length === 0 ? '' : `${indent}${title}:\n${lines.map((line) => `${indent}   ${line}\n`).join('')}`;
 }
@@ -153,21 +156,21 @@ export function templatedPolicies(found: Grants['TemplatedPolicies'], indent = '
   return section('Templated Policies', lines, indent);
 }
 
-/** RFC 3339 as Go prints a time: `2026-11-20 09:55:02.05 +0000 UTC`. */
+/** Converts an RFC 3339 time to Go's format: `2026-11-20 09:55:02.05 +0000 UTC`. */
 export function goTime(text: string): string {
   return text.replace('T', ' ').replace(/Z$/, ' +0000 UTC');
 }
 
-/** Length of a whole ID. */
+/** The length of a full ID (a UUID). */
 const idLength = 36;
 
-/** A kind of ACL object that IDs name. */
+/** A kind of ACL object that has an ID. */
 interface Kind {
-  /** In messages: `token`. */
+  /** The name used in messages, such as `token`. */
   readonly name: string;
   readonly path: string;
   readonly id: 'ID' | 'AccessorID';
-  /** A name that stands for the ID of a built-in object. */
+  /** The name and ID of a built-in object. */
   readonly alias?: readonly [name: string, id: string];
 }
 
@@ -188,7 +191,10 @@ export const aclKinds = {
   rule: { name: 'rule', path: '/v1/acl/binding-rules', id: 'ID' },
 } as const satisfies Readonly<Record<string, Kind>>;
 
-/** The ID that `text` is or begins. @throws Error when there is none, or more than one. */
+/**
+ * Resolves a full ID or an ID prefix.
+ * @throws Error unless exactly one object matches.
+ */
 export async function idFromPrefix(agent: AgentClient, kind: Kind, text: string): Promise<string> {
   if (text === kind.alias?.[0]) return kind.alias[1];
   if (text.length === idLength) return text;
@@ -199,7 +205,10 @@ export async function idFromPrefix(agent: AgentClient, kind: Kind, text: string)
   return ids[0];
 }
 
-/** The ID of the object with that name. @throws Error when there is none. */
+/**
+ * Returns the ID of the object with this name.
+ * @throws Error if there is none.
+ */
 export async function idFromName(agent: AgentClient, kind: Kind, name: string): Promise<string> {
   const all = await agent.json<readonly { readonly ID: string; readonly Name: string }[] | null>('GET', kind.path);
   const found = all?.find((one) => one.Name === name);
@@ -207,13 +216,16 @@ export async function idFromName(agent: AgentClient, kind: Kind, name: string): 
   return found.ID;
 }
 
-/** The ID that `-id` or `-name` mean. @throws CliError */
+/**
+ * Resolves `-id` or `-name` to an ID.
+ * @throws CliError
+ */
 export function idOf(agent: AgentClient, kind: Kind, id: string, name: string): Promise<string> {
   const found = id === '' ? idFromName(agent, kind, name) : idFromPrefix(agent, kind, id);
   return attempt(`Error determining ${kind.name} ID`, found);
 }
 
-/** Links by name, then by ID (whole, or its beginning). */
+/** Builds links from names, followed by links from IDs or ID prefixes. */
 export async function linksOf(
   agent: AgentClient,
   kind: Kind,
@@ -227,7 +239,7 @@ export async function linksOf(
   return found;
 }
 
-/** @throws CliError for more than one colon. */
+/** @throws CliError if a value has more than one colon. */
 export function parseServiceIdentities(texts: readonly string[] = []): readonly ServiceIdentity[] {
   return texts.map((text) => {
     const [ServiceName = '', datacenters, more] = text.split(':');
@@ -236,7 +248,7 @@ export function parseServiceIdentities(texts: readonly string[] = []): readonly 
   });
 }
 
-/** @throws CliError unless each is `NODE:DC`. */
+/** @throws CliError unless each value has the form `NODE:DC`. */
 export function parseNodeIdentities(texts: readonly string[] = []): readonly NodeIdentity[] {
   return texts.map((text) => {
     const [NodeName = '', Datacenter, more] = text.split(':');
@@ -247,7 +259,10 @@ export function parseNodeIdentities(texts: readonly string[] = []): readonly Nod
   });
 }
 
-/** Variables of a template. @throws CliError unless each is `NAME:VALUE`. */
+/**
+ * Parses the variables of a templated policy.
+ * @throws CliError unless each value has the form `NAME:VALUE`.
+ */
 export function templateVariables(texts: readonly string[] = []): Readonly<Record<string, string>> | undefined {
   if (texts.length === 0) return undefined;
   return Object.fromEntries(
@@ -259,7 +274,10 @@ export function templateVariables(texts: readonly string[] = []): Readonly<Recor
   );
 }
 
-/** `before` and what of `added` is not in it yet, compared by `keys` (any equal one, when both have it). */
+/**
+ * Appends the items of `added` that are not in `before`. Two items are equal if any of `keys` has the same defined
+ * value in both.
+ */
 export function mergeBy<T extends object>(
   before: readonly T[] | null | undefined,
   added: readonly T[],
@@ -273,7 +291,10 @@ export function mergeBy<T extends object>(
   return merged;
 }
 
-/** Grants as the flags of create and update give them, laid over what was there. */
+/**
+ * Builds the grants from the flags of `create` and `update`, and merges them with the existing grants as `merge`
+ * specifies.
+ */
 export async function grantsOf(
   agent: AgentClient,
   values: {
@@ -307,7 +328,7 @@ export async function grantsOf(
     Policies: merge.policies ? mergeBy(Policies, policies, ['ID', 'Name']) : policies,
     ServiceIdentities: merge.services ? mergeIdentities(ServiceIdentities, services) : services,
     NodeIdentities: merge.nodes ? mergeIdentities(NodeIdentities, nodes) : nodes,
-    // Not said where there are none: servers of older versions refuse the word.
+    // The field is omitted when it is empty, because older servers reject it.
     ...mergedTemplates(merge.templates ? (TemplatedPolicies ?? []) : [], templated),
   };
 }
@@ -326,8 +347,8 @@ function mergeIdentities<T>(before: readonly T[] | null | undefined, added: read
 }
 
 /**
- * Rules of a legacy token: by its secret, or by its accessor ID or the beginning of that.
- * @throws Error when it is no legacy token.
+ * Returns the translated rules of a legacy token, which is identified by its secret, accessor ID or accessor ID prefix.
+ * @throws Error if the token is not a legacy token.
  */
 export async function legacyRules(agent: AgentClient, text: string, isSecret: boolean): Promise<string> {
   const { Rules } = isSecret
@@ -337,7 +358,10 @@ export async function legacyRules(agent: AgentClient, text: string, isSecret: bo
   return translateRules(agent, Rules);
 }
 
-/** Legacy rules in the syntax of policies. @throws Error that says where they are wrong. */
+/**
+ * Translates legacy rules into policy syntax.
+ * @throws Error with the position of the syntax error.
+ */
 export async function translateRules(agent: AgentClient, rules: string): Promise<string> {
   try {
     return (await agent.ok('POST', '/v1/acl/rules/translate', { body: rules })).body.toString('utf8');
@@ -347,7 +371,7 @@ export async function translateRules(agent: AgentClient, rules: string): Promise
   }
 }
 
-/** What the API answers, undefined for 404. */
+/** Resolves to the response, or to undefined for a 404. */
 export async function orMissing<T>(asked: Promise<T>): Promise<T | undefined> {
   try {
     return await asked;

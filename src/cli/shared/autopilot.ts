@@ -1,4 +1,4 @@
-/** Autopilot's settings as the API gives and takes them: durations are Go's texts. */
+/** The autopilot settings in API form, with Go duration strings. */
 export interface AutopilotSettings {
   readonly CleanupDeadServers: boolean;
   readonly LastContactThreshold: string;

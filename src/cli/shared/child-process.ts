@@ -1,26 +1,29 @@
 /**
- * Children of `lock` and `watch`. A child leads its own process group, so that ending it ends what a shell started for
- * it too; its output is ours, and how it ended is told in the words Go has for it.
+ * Runs the child processes of `lock` and `watch`. Each child leads its own process group, so a signal also reaches the
+ * processes that its shell started. The child shares this process's output, and its exit status is formatted as in Go.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import { CliError, type CliIo } from '../command.ts';
 
 export interface ChildOptions {
-  /** Let a shell read the words, joined by spaces. */
+  /** Whether to join the words with spaces and run them in a shell. */
   readonly shell: boolean;
-  /** What its stdin gives it; default nothing. */
+  /** The data for the child's stdin, which is empty by default. */
   readonly input?: string;
-  /** Give it our stdin instead. */
+  /** Whether the child inherits this process's stdin instead. */
   readonly inheritStdin?: boolean;
-  /** Added to our environment. */
+  /** Variables to add to the inherited environment. */
   readonly env: Readonly<Record<string, string>>;
 }
 
 export interface Child {
-  /** Resolves when it is gone: undefined after exit code 0, else `exit status 3` or `signal: killed`. */
+  /**
+   * Resolves when the child exits, with undefined for exit code 0 or with text such as `exit status 3` or `signal:
+   * killed`.
+   */
   readonly ended: Promise<string | undefined>;
-  /** Sends a signal to it and what it started. */
+  /** Sends a signal to the child's process group. */
   kill(signal: NodeJS.Signals): void;
 }
 
@@ -31,7 +34,9 @@ const signalNames: Readonly<Record<string, string>> = {
   SIGTERM: 'terminated',
 };
 
-/** Starts `words`. A program that does not exist makes {@link Child.ended} reject with a {@link CliError}. */
+/**
+ * Starts the command in `words`. If the program does not exist, {@link Child.ended} rejects with a {@link CliError}.
+ */
 export function startChild(
   io: CliIo,
   words: readonly string[],
@@ -41,12 +46,12 @@ export function startChild(
   const child: ChildProcess = spawn(program, args, {
     detached: true,
     env: { ...process.env, ...io.env, ...env },
-    // A child that writes to our terminal itself sees a terminal; only captured streams go through us.
+    // The child inherits the descriptors so that it can detect a terminal. Only captured streams are piped.
     stdio: [inheritStdin ? 'inherit' : 'pipe', io.stdout.descriptor ?? 'pipe', io.stderr.descriptor ?? 'pipe'],
   });
   child.stdout?.on('data', (chunk: Buffer) => io.stdout.write(chunk));
   child.stderr?.on('data', (chunk: Buffer) => io.stderr.write(chunk));
-  // A child need not read what it is given.
+  // The child may exit without reading its input.
   child.stdin?.on('error', () => undefined);
   child.stdin?.end(input);
   const ended = new Promise<string | undefined>((resolve, reject) => {
@@ -67,7 +72,7 @@ export function startChild(
       try {
         process.kill(-child.pid, signal);
       } catch {
-        // It has ended by itself.
+        // The process group has already exited.
       }
     },
   };

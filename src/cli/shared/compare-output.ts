@@ -1,13 +1,16 @@
-/** What `compare` found, for people: each cause with what it changes, and what to set to keep things as they are. */
+/**
+ * Formats the text output of `compare`. It lists each cause with the change that it makes and the setting that
+ * preserves the current behaviour.
+ */
 import type { Cause, Comparison, Setting } from '../../registrator/index.ts';
 import { shell } from '../../views/index.ts';
 import { printable } from '../host-view/index.ts';
 import { paint } from '../terminal-text.ts';
 
-/** IDs named for one cause; JSON has all of them. */
+/** The maximum number of service IDs listed for one cause. The JSON output lists all of them. */
 const servicesMax = 5;
 
-/** The first line of a report: whether a client could tell the two apart. */
+/** Returns the first line of the report, which states whether clients would see a difference. */
 export function verdictOf({ wanted, same, differences }: Comparison, agent: string, color: boolean): string {
   const services = wanted === 1 ? '1 service' : `${wanted} services`;
   return differences.length === 0
@@ -38,7 +41,7 @@ export function othersText({ others }: Comparison): readonly string[] {
   ];
 }
 
-/** A setting as it is written, and where. */
+/** Formats a setting in its own syntax, with the place where it is set. */
 function settingText({ what, name, value, key, effect, container: other }: Setting, container: string): string {
   const where = other ?? container;
   const on = where === '' ? '' : ` on ${where}`;

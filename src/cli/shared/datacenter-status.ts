@@ -1,4 +1,4 @@
-/** How each datacenter stands, asked through one agent: in the words of the page, and as it was answered. */
+/** The status of a datacenter as reported by one agent, both as raw data and in the wording of the web UI. */
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
 import type { DatacenterView } from '../../http/index.ts';
 import { datacenterLines } from '../../views/index.ts';
@@ -6,9 +6,9 @@ import { CliError } from '../command.ts';
 
 export interface DatacenterState {
   readonly view: DatacenterView;
-  /** `2 of 3`; "" where servers may not be seen. */
+  /** The server count, such as `2 of 3`, or "" if ACLs hide the servers. */
   readonly servers: string;
-  /** What it has of the primary, and what the matter is: `up to date with main`. */
+  /** The replication status and any error, such as `up to date with main`. */
   readonly shared: string;
 }
 

@@ -1,9 +1,9 @@
-/** What the `intention` commands share: finding one by its ends, and saying which it is. */
+/** Shared code of the `intention` commands, which finds and formats intentions. */
 import type { AgentClient } from '../../api-client/index.ts';
 import type { Intention } from '../../model/index.ts';
 import { attempt, CliError } from '../command.ts';
 
-/** `web => db (allow)`. */
+/** Formats an intention as `web => db (allow)`. */
 export function describeIntention({
   SourceName,
   DestinationName,
@@ -12,7 +12,7 @@ export function describeIntention({
   return `${SourceName} => ${DestinationName} (${Action})`;
 }
 
-/** The intention with exactly these ends. */
+/** Returns the intention with exactly this source and destination. */
 export async function findIntention(
   agent: AgentClient,
   source: string,
@@ -22,7 +22,7 @@ export async function findIntention(
   return all?.find(({ SourceName, DestinationName }) => SourceName === source && DestinationName === destination);
 }
 
-/** The ID that the operands name: an ID, or the ends of an intention. */
+/** Resolves the arguments, which are an ID or a source and destination, to an intention ID. */
 export async function intentionId(agent: AgentClient, args: readonly string[]): Promise<string> {
   const [first, second] = args;
   if (first === undefined || args.length > 2) throw new CliError('Error: command requires exactly 1 or 2 arguments');

@@ -1,13 +1,13 @@
-/** What the `kv` commands share: entries as the API gives them, keys and data as the command line gives them. */
+/** Shared code of the `kv` commands, which parses key arguments and reads and writes entries. */
 import { type AgentClient, type ClientQuery, UnexpectedResponseError } from '../../api-client/index.ts';
 import { parseGoJson } from '../../codec/index.ts';
 import { CliError } from '../command.ts';
 
-/** An entry of `GET /v1/kv/…`; numbers may be bigint beyond 2^53. */
+/** An entry of `GET /v1/kv/…`. Numbers beyond 2^53 are bigints. */
 export interface KvEntry {
   readonly Key: string;
   readonly Flags: number | bigint;
-  /** base64, null when empty. */
+  /** The base64-encoded value, or null if it is empty. */
   readonly Value: string | null;
   readonly Session?: string;
   readonly CreateIndex: number | bigint;
@@ -15,23 +15,23 @@ export interface KvEntry {
   readonly LockIndex: number | bigint;
 }
 
-/** Keys never begin with a slash, people often do. */
+/** Removes a leading slash, which users often type although keys never have one. */
 export function withoutLeadingSlash(key: string): string {
   return key.startsWith('/') ? key.slice(1) : key;
 }
 
-/** The only operand, `''` when missing. */
+/** Returns the only positional argument, or `''` if there is none. */
 export function optionalKey(args: readonly string[]): string {
   if (args.length > 1) throw new CliError(`Error! Too many arguments (expected 1, got ${args.length})`);
   return withoutLeadingSlash(args[0] ?? '');
 }
 
 /**
- * Reads below `/v1/kv/`. Missing keys are null; other refusals are told by their code only, as the reference program
- * does for this endpoint.
+ * Reads from `/v1/kv/` and returns null for a missing key. Like Consul's CLI, it reports other errors by status code
+ * only.
  */
 export async function readKv<T>(client: AgentClient, key: string, query: ClientQuery): Promise<T | null> {
-  // All below a prefix may be much.
+  // A recursive read may have a large response.
   const isLone = query.recurse === true ? {} : ({ isLone: true } as const);
   const { status, body } = await client.request('GET', `/v1/kv/${key}`, { query, ...isLone });
   if (status === 404) return null;
@@ -40,8 +40,8 @@ export async function readKv<T>(client: AgentClient, key: string, query: ClientQ
 }
 
 /**
- * Writes below `/v1/kv/`.
- * @returns what the server said: false for a lost race or a held lock.
+ * Writes to `/v1/kv/`.
+ * @returns false if a compare-and-set failed or another session holds the lock.
  */
 export async function writeKv(
   client: AgentClient,

@@ -1,2 +1,5 @@
-/** Patterns for the status of members: few give one, and those who do not need not load what reads it. */
+/**
+ * Compiles the `-status` pattern of `members`. It is a separate module so that the regexp code is loaded only when the
+ * flag is used.
+ */
 export { compileGoRegexp as compileStatus } from '../../codec/index.ts';

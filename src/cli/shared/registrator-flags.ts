@@ -1,6 +1,6 @@
 /**
- * The flags of the stand-alone registrator, and the options they mean. The first group is the reference program's own,
- * name for name, so that existing start lines keep working; the second is Portolan's.
+ * The flags of the standalone registrator and their conversion to options. The first flags have the same names as in
+ * gliderlabs/registrator, so that existing command lines keep working. The rest are specific to Portolan.
  */
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -34,12 +34,12 @@ import {
 import { CliError, type FlagSpecs, settle, type ValuesOf } from '../command.ts';
 import { oneOf } from '../flags.ts';
 
-/** Where the reference program's image expects the socket, for those who mount it there. */
+/** The path at which users of the gliderlabs/registrator image mount the Docker socket. */
 const engineSocketOfReference = '/tmp/docker.sock';
-/** Gossip does not run here; the port only tells the probes which mapping of an own container to look at. */
+/** This process does not gossip. The port only selects which port mapping of its own container the probes inspect. */
 const gossipPort = 8301;
 
-/** Flags that decide what is registered and how; shared with `registrator explain`. */
+/** The flags that control what is registered and how. `registrator explain` shares them. */
 export const mappingFlags = {
   ip: { kind: 'string', value: 'ADDR', help: 'Address of every service.' },
   internal: { kind: 'bool', help: 'Register container addresses and ports instead of published ones.' },
@@ -89,19 +89,19 @@ export const mappingFlags = {
 export interface RegistratorWorld {
   readonly engine: DockerodeEngine;
   readonly options: RegistratorOptions;
-  /** Not started: an engine that is loaded may need its time before the address is known. */
+  /** The caller must start the watch. The address may be unknown at first if the engine is slow to respond. */
   readonly hostAddress: HostAddressWatch;
   readonly clock: SystemClock;
   readonly random: SystemRandom;
   readonly taskAddress: NonNullable<RegistratorParts['taskAddress']>;
 }
 
-/** Metrics of a process that has nowhere to show them. */
+/** No-op metrics for a process that does not export any. */
 export const noMetrics: Metrics = { count: () => undefined, gauge: () => undefined, sample: () => undefined };
 
 /**
- * Settles the options and where the engine is; asks this machine for its address.
- * @throws CliError for values that cannot be used.
+ * Resolves the options and the engine endpoint, and detects the host address.
+ * @throws CliError for invalid values.
  */
 export async function registratorWorld(
   values: ValuesOf<typeof mappingFlags>,
@@ -167,7 +167,7 @@ export async function registratorWorld(
   return { engine, options, clock, random, hostAddress, taskAddress };
 }
 
-/** DOCKER_HOST decides; without it the socket of the reference program's image, when somebody mounted it. */
+/** Returns the socket path of the gliderlabs/registrator image if it is mounted and DOCKER_HOST is not set. */
 function engineUrl(env: NodeJS.ProcessEnv): string | undefined {
   return !env.DOCKER_HOST && existsSync(engineSocketOfReference) ? `unix://${engineSocketOfReference}` : undefined;
 }

@@ -1,9 +1,12 @@
-/** The services that configuration files define, as commands take them. */
+/** Reads service definitions from configuration files for the `services` commands. */
 import type { ServiceDefinition } from '../../model/index.ts';
 import { readConfig } from '../../platform/fs/config-sources.ts';
 import { CliError } from '../command.ts';
 
-/** In the files' order; the defaults of `-dev` need no further settings. @throws CliError `Error: …`. */
+/**
+ * Returns the services in file order. The `-dev` defaults are used so that no other settings are required.
+ * @throws CliError `Error: …`.
+ */
 export function servicesFromFiles(paths: readonly string[]): readonly ServiceDefinition[] {
   try {
     return readConfig({ dev: true }, paths).config.services;

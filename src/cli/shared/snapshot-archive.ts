@@ -1,7 +1,7 @@
 /**
- * Snapshot files, as far as a client looks into them: a compressed archive of `meta.json` (what it is), `state.bin`
- * (the state, opaque here) and `SHA256SUMS` of the two. A file is worth keeping only when the sums are right, and a
- * state may be larger than memory, so it is read piece by piece.
+ * Verifies snapshot files. A snapshot is a gzipped tar archive of `meta.json` (metadata), `state.bin` (the state, which
+ * is opaque here) and `SHA256SUMS` (the checksums of both). The archive is streamed, because the state may be larger
+ * than memory.
  */
 import { createHash, type Hash } from 'node:crypto';
 import { closeSync, createReadStream, openSync } from 'node:fs';
@@ -9,12 +9,12 @@ import { createGunzip } from 'node:zlib';
 import { goFileError } from '../../api-client/index.ts';
 import { parseGoJson, TarReader } from '../../codec/index.ts';
 
-/** Largest file beside the state, bytes. */
+/** The maximum size of each file other than the state, in bytes. */
 const smallFileBytesMax = 16 * 1024 * 1024;
 
 export interface SnapshotMeta {
   readonly ID: string;
-  /** Bytes of the state. */
+  /** The size of the state, in bytes. */
   readonly Size: number;
   readonly Index: number;
   readonly Term: number;
@@ -22,8 +22,8 @@ export interface SnapshotMeta {
 }
 
 /**
- * Verifies the archive in `path`.
- * @throws Error with the reference program's words: not compressed, cut off, not what the sums say.
+ * Verifies the archive at `path`.
+ * @throws Error with Consul's message if the archive is not gzipped, is truncated or fails a checksum.
  */
 export async function verifySnapshot(path: string): Promise<SnapshotMeta> {
   const hashes = new Map<string, Hash>();

@@ -1,4 +1,4 @@
-/** The live view of a host: pure state and screen, and what feeds them. */
+/** The implementation of `top`: pure state and rendering functions, and the queries that supply their data. */
 export { followCluster, followHost } from './live-data.ts';
 export { keysOf } from './key-codes.ts';
 export { Painter, toClipboard } from './screen-diff.ts';

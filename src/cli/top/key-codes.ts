@@ -1,6 +1,6 @@
-/** What a terminal sends for the keys that mean something here. */
+/** Decodes the terminal input for the keys that `top` uses. */
 
-/** Names of keys that have no character. */
+/** Maps escape sequences and control characters to key names. */
 const sequences: Readonly<Record<string, string>> = {
   '\u001b[A': 'up',
   '\u001bOA': 'up',
@@ -22,11 +22,11 @@ const sequences: Readonly<Record<string, string>> = {
   '\u0003': 'interrupt',
 };
 
-// A whole sequence of the terminal, known or not, or one character.
+// Matches one complete escape sequence, known or not, or one character.
 // oxlint-disable-next-line no-control-regex
 const key = /\u001b(?:\[[0-?]*[ -/]*[@-~]|O[ -~])|[^]/gu;
 
-/** Keys in the order in which they were typed: a name, or the character itself. */
+/** Splits terminal input into key names and plain characters, in the order typed. */
 export function keysOf(input: string): string[] {
   return (input.match(key) ?? []).map((text) => sequences[text] ?? text).filter((name) => !name.startsWith('\u001b'));
 }

@@ -1,6 +1,6 @@
 /**
- * Keeps up with an agent: what can be waited for is asked as blocking queries, the rest whenever those bring news and
- * from time to time. An agent that goes is asked until it is there again.
+ * Keeps the data of `top` up to date. Endpoints that support it are watched with blocking queries. The others are
+ * polled periodically and whenever a blocking query returns. Requests to an unreachable agent are retried indefinitely.
  */
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
 import type { SummaryView } from '../../http/index.ts';
@@ -9,19 +9,19 @@ import type { HealthCheck } from '../../model/index.ts';
 import { type Host, type HostAnswers, hostOf } from '../host-view/index.ts';
 import type { Cluster } from './table-rows.ts';
 
-/** One blocking query, and how much longer than asked for its answer may take: the agent adds a sixteenth, s. */
+/** The wait of a blocking query in seconds, and its timeout in ms. The agent adds up to 1/16 of the wait as jitter. */
 const waitS = 50;
 const waitLimitMs = 60_000;
-/** A question that need not wait is lost after this, ms. */
+/** The timeout of a non-blocking request, in ms. */
 const answerLimitMs = 5_000;
-/** What cannot be waited for is asked this often, ms. */
+/** The polling interval for endpoints without blocking queries, in ms. */
 const pollMs = 5_000;
-/** Between two answers, so that a busy host costs little, ms. */
+/** The minimum delay between queries, in ms, which limits the load on a busy host. */
 const restMs = 250;
-/** After a failure, ms. */
+/** The retry delay after a failure, in ms. */
 const retryMs = 1_000;
 
-/** A question that waits until there is something else to answer. */
+/** A repeated blocking query that tracks its index. */
 class Waiting<T> {
   readonly #agent: AgentClient;
   readonly #path: string;
@@ -32,10 +32,10 @@ class Waiting<T> {
     this.#path = path;
   }
 
-  /** The answer, undefined when the agent has none, and how long to rest before the next question. */
+  /** Returns the response (undefined for a 404) and the delay before the next query. */
   async ask(signal: AbortSignal): Promise<{ readonly answer: T | undefined; readonly nextMs: number }> {
     const known = this.#index;
-    // After a failure nothing is known: the agent may have begun anew.
+    // The index stays 0 if the request fails, because the agent may have restarted.
     this.#index = 0;
     const { status, headers, body } = await this.#agent.request('GET', this.#path, {
       query: known === 0 ? {} : { index: known, wait: `${waitS}s` },
@@ -50,7 +50,7 @@ class Waiting<T> {
   }
 }
 
-/** Asks again and again until `signal` is aborted; `ask` resolves with how long to rest. */
+/** Repeats a query until `signal` is aborted. The query resolves with the delay before the next one. */
 async function keep(
   ask: () => Promise<number>,
   onFailure: (isRefusal: boolean) => void,
@@ -77,7 +77,7 @@ export interface FeedEvents {
   readonly onLost: (isRefusal: boolean) => void;
 }
 
-/** Runs until `signal` is aborted. */
+/** Watches the host until `signal` is aborted. */
 export async function followHost(
   agent: AgentClient,
   clock: Clock,
@@ -86,7 +86,7 @@ export async function followHost(
 ): Promise<void> {
   let answers: Partial<HostAnswers> = {};
   const failing = new Set<string>();
-  /** Something may be other than the last poll saw. */
+  /** Whether the data may have changed since the last poll. */
   let isStale = false;
   let wake = (): void => undefined;
   const put = (name: string, more: Partial<HostAnswers>): void => {
@@ -133,7 +133,10 @@ export async function followHost(
   await Promise.all([follow('registrator'), follow('timeline'), keep(poll, failed('services'), untilNews, signal)]);
 }
 
-/** The same for the lists of the whole datacenter; undefined from agents that have none, as Consul's own. */
+/**
+ * Watches the services and nodes of the datacenter. It reports undefined if the agent lacks the summary endpoint, as
+ * Consul does.
+ */
 export function followCluster(
   agent: AgentClient,
   clock: Clock,
@@ -149,7 +152,7 @@ export function followCluster(
     onCluster(answer && trouble && { services: answer.Services, nodes: answer.Nodes, trouble });
     return nextMs;
   };
-  // Whether the agent answers at all, the host's feed tells.
+  // Failures are ignored here, because the host watch reports an unreachable agent.
   return keep(
     ask,
     () => undefined,

@@ -1,10 +1,10 @@
-/** Turns screens into what the terminal has to be sent: only lines that are others than before. */
+/** Converts each screen to terminal output that redraws only the changed lines. */
 export class Painter {
   #shown: readonly string[] = [];
 
-  /** @param lines one for each row, none longer than the screen is wide */
+  /** @param lines One line for each row. No line may be wider than the screen. */
   paint(lines: readonly string[]): string {
-    // Erased first: behind a full line the cursor still stands on its last cell.
+    // The row is erased before it is written, because after a full-width line the cursor is still on the last cell.
     const changed = lines.flatMap((line, row) => {
       return line === this.#shown[row] ? [] : [`\u001b[${row + 1};1H\u001b[K${line}`];
     });
@@ -12,14 +12,17 @@ export class Painter {
     return changed.join('');
   }
 
-  /** After this, nothing is taken for shown. */
+  /** Returns the sequence that clears the screen, and makes the next paint redraw every line. */
   forget(): string {
     this.#shown = [];
     return '\u001b[2J';
   }
 }
 
-/** Puts a text into the clipboard of the person's own machine, also over SSH (OSC 52); terminals without it ignore it. */
+/**
+ * Returns the OSC 52 sequence that copies text to the user's local clipboard, which also works over SSH. Terminals
+ * without support ignore it.
+ */
 export function toClipboard(text: string): string {
   return `\u001b]52;c;${Buffer.from(text).toString('base64')}\u0007`;
 }

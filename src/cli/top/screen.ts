@@ -1,6 +1,6 @@
 /**
- * The screen of `top`: the coast, and why its selected line is as it is, below or beside it. Pure: a state and a size in, a
- * line for each row out.
+ * Renders the screen of `top`, which is a split table with the details of the selected row below or beside it. The
+ * functions are pure and return one line for each screen row.
  */
 import { clockOf } from '../../views/index.ts';
 import {
@@ -24,12 +24,15 @@ export interface ScreenOptions {
   readonly nowMs: number;
 }
 
-/** The list beside its reasons at the width at which they come to stand there; both grow from there on, cells. */
+/**
+ * The minimum screen width for the side-by-side layout, and the list's width at that size, in cells. Both panes grow
+ * with the screen.
+ */
 const besideFrom = 140;
 const listWidthFrom = 81;
-/** Below the list, reasons have at least this many rows where the screen has them. */
+/** The minimum height of the details pane below the list, if the screen is tall enough. */
 const asideRowsMin = 9;
-/** Of what a check says, so much stands below the list; `enter` shows all. */
+/** The maximum number of lines of state and check output below the list. The Enter key shows all of them. */
 const headLinesMax = 5;
 
 const keys = {
@@ -92,7 +95,7 @@ function footer(state: TopState, columns: number): Line {
   return [say(`/${filter}`, 'strong'), say(`  ${length} of ${listing.entries.length}, esc for all   ${usual}`)];
 }
 
-/** At most `room` rows of the list, with its selected line marked and among them. */
+/** Renders at most `room` rows of the list, including the selected row with its marker. */
 function list(
   state: TopState,
   { marks, nowMs }: ScreenOptions,
@@ -101,7 +104,7 @@ function list(
 ): { readonly coast: Coast; readonly listed: readonly Line[] } {
   const listing = listingOf(state);
   const { places, at } = shownOf(state, listing);
-  // More than these are not in sight.
+  // Rows outside this range cannot be visible.
   const part = [Math.max(0, at - room), at + room + 1] as const;
   const coast = listing.draw(places, { marks, width, nowMs, part });
   const selected = coast.rows.findIndex((row) => row.at === at);
@@ -115,10 +118,10 @@ function list(
   return { coast, listed: drawn.slice(above, above + Math.max(0, room)) };
 }
 
-/** Before the first container there is nothing to list. */
+/** Returns the hint that replaces the list while the host has no containers. */
 function firstSteps({ host, list }: TopState): readonly Line[] | undefined {
   if (list !== 'host' || host.view.lines.length > 0) return undefined;
-  // The line above says what to mend first.
+  // The engine error is already shown above and must be fixed first.
   if (host.silent.length > 0) return [];
   return host.isRegistering
     ? [[], [say('Start one:')], [], [say('  docker run -d --name hello -p 8080:80 nginx')]]
@@ -129,7 +132,7 @@ function below(state: TopState, options: ScreenOptions, room: number): readonly 
   const { columns, marks } = options;
   const steps = state.aside === 'why' ? firstSteps(state) : undefined;
   if (steps !== undefined) return steps;
-  // An empty line, the heads of the columns, and the line between.
+  // Three rows are used by a blank line, the column headings and the separator.
   const left = room - 3;
   const asideRows = left >= 2 * asideRowsMin ? asideRowsMin : Math.floor(left / 2);
   const { coast, listed } = list(state, options, columns, Math.max(1, left - asideRows));
@@ -163,15 +166,15 @@ function opened(state: TopState, options: ScreenOptions, room: number): readonly
   return [[], ...lines.slice(state.above, state.above + room - 1)];
 }
 
-/** The state with no more lines above than it takes to see the last one. */
+/** Limits the scroll offset so that the view does not scroll past the last line. */
 export function scrolled(state: TopState, options: ScreenOptions): TopState {
   if (state.above === 0) return state;
   const { length } = aside(state, options, options.columns, true);
-  // Above and below are the header, an empty line and the keys.
+  // Three rows are used by the header, a blank line and the key help.
   return { ...state, above: Math.max(0, Math.min(state.above, length - options.rows + 3 + state.host.silent.length)) };
 }
 
-/** What stands beside the list. */
+/** Renders the details pane. */
 function aside(state: TopState, { nowMs }: ScreenOptions, width: number, isAiry: boolean): readonly Line[] {
   const { host } = state;
   if (state.aside === 'log') return timeline(host.events, nowMs);
@@ -184,9 +187,9 @@ function aside(state: TopState, { nowMs }: ScreenOptions, width: number, isAiry:
   return joined([isAiry ? head : head.slice(0, headLinesMax), ...rest], isAiry);
 }
 
-/** What does not fit is counted. */
+/** Truncates `lines` to the available rows and shows how many were omitted. */
 function clipped(lines: readonly Line[], room: number, { marks }: ScreenOptions): readonly Line[] {
-  // One row says more than that there is more.
+  // With a single row, one line of content is more useful than the count.
   if (lines.length <= room || room <= 1) return lines.slice(0, Math.max(0, room));
   const more = lines.length - room + 1;
   return [...lines.slice(0, room - 1), [say(`${marks.more} ${more} more lines: enter`, 'dim')]];

@@ -1,4 +1,7 @@
-/** What `top` shows and what keys do to it. Pure: a state and a key in, a state and what to do out. */
+/**
+ * The state of `top` and its key handling. The functions are pure and map a state and a key to a new state and an
+ * optional action.
+ */
 import { curlLine, digLine } from '../../views/index.ts';
 import { type Host, printable } from '../host-view/index.ts';
 import { type Cluster, hostListing, type Listing, nodesListing, servicesListing } from './table-rows.ts';
@@ -6,29 +9,29 @@ import { type Cluster, hostListing, type Listing, nodesListing, servicesListing 
 export interface TopState {
   readonly host: Host;
   readonly list: 'host' | 'services' | 'nodes';
-  /** Known while one of its lists is shown. */
+  /** The cluster data, which is fetched while the services or nodes list is shown. */
   readonly cluster: Cluster | undefined;
-  /** Wall time since when the agent does not answer, ms, and whether it refuses instead. */
+  /** Set while requests fail, with the wall-clock time of the first failure in ms and whether access was denied. */
   readonly lost: { readonly sinceMs: number; readonly isRefusal: boolean } | undefined;
-  /** Key of the selected line; the first one when it is nowhere. */
+  /** The key of the selected row. If no row has it, the selection falls back to the previous position. */
   readonly selected: string;
-  /** Place that the selected line had, for when it goes. */
+  /** The position of the selected row, which is used if that row disappears. */
   readonly place: number;
-  /** What stands beside the list. */
+  /** The content of the details pane. */
   readonly aside: 'why' | 'log' | 'keys';
-  /** Whether that has the whole screen, and how many of its lines are above. */
+  /** Whether the details pane fills the screen. The next field is its scroll offset in lines. */
   readonly isOpen: boolean;
   readonly above: number;
-  /** Words that lines have to contain. */
+  /** The words that a row must contain to be shown. */
   readonly filter: string;
   readonly isTyping: boolean;
-  /** Answer to the last key, until the next. */
+  /** A message about the last key press, which is shown until the next one. */
   readonly note: string;
 }
 
 export type Deed = { readonly what: 'quit' } | { readonly what: 'copy'; readonly text: string };
 
-/** Rows that the page keys go. */
+/** The number of rows that Page Up and Page Down move. */
 const pageRows = 10;
 
 export function firstState(host: Host): TopState {
@@ -49,7 +52,7 @@ export function firstState(host: Host): TopState {
 }
 
 const nothing: Cluster = { services: [], nodes: [], trouble: [] };
-/** Made once for each answer of the agent: a cluster may have ten thousand services. */
+/** Listings are cached for each agent response, because a cluster may have 10,000 services. */
 const listings: Readonly<Record<TopState['list'], WeakMap<object, Listing>>> = {
   host: new WeakMap(),
   services: new WeakMap(),
@@ -71,7 +74,10 @@ export function listingOf({ host, list, cluster = nothing }: TopState): Listing 
   return made;
 }
 
-/** Places of the entries that the filter leaves, and which of them is selected; -1 when there is none at all. */
+/**
+ * Returns the indexes of the entries that match the filter, and the position of the selection among them (-1 if none
+ * matches).
+ */
 export function shownOf(
   { filter, selected, place }: TopState,
   { entries }: Listing,
@@ -85,18 +91,18 @@ export function shownOf(
   return { places, at: found === -1 ? Math.min(place, places.length - 1) : found };
 }
 
-/** The selection stays with its line, wherever the news puts it. */
+/** Replaces the host data. The selection follows its row if the row moves. */
 export function withHost(state: TopState, host: Host): TopState {
   return selecting({ ...state, host, lost: undefined }, 0);
 }
 
-/** @param cluster undefined when the agent has no such lists */
+/** @param cluster Undefined if the agent lacks the summary endpoint. */
 export function withCluster(state: TopState, cluster: Cluster | undefined): TopState {
   if (cluster !== undefined) return selecting({ ...state, cluster }, 0);
   return { ...listed(state, 'host'), note: 'This agent has no lists of its cluster' };
 }
 
-/** Selects the line that is so many further down. */
+/** Moves the selection down by `by` rows. */
 function selecting(state: TopState, by: number): TopState {
   const listing = listingOf(state);
   const { places, at } = shownOf(state, listing);
@@ -155,12 +161,12 @@ function typed(state: TopState, key: string): TopState {
   if (key === 'enter') return { ...state, isTyping: false };
   if (key === 'esc') return { ...state, isTyping: false, filter: '' };
   if (key === 'backspace') return { ...state, filter: Array.from(state.filter).slice(0, -1).join('') };
-  // One character, and none that means something to the terminal.
+  // Only a single printable character is appended.
   return Array.from(key).length === 1 && key === printable(key) ? { ...state, filter: state.filter + key } : state;
 }
 
 function moved(state: TopState, by: number): TopState {
-  // The screen knows how far down there is something.
+  // The screen limits the offset, because only it has the number of lines.
   return state.isOpen ? { ...state, above: Math.max(0, state.above + by) } : selecting(state, by);
 }
 

@@ -1,4 +1,7 @@
-/** The lists that `top` shows, in one form: this host's lines, and services and nodes of the cluster. Pure. */
+/**
+ * Builds the three lists of `top` with one interface: the host's rows, and the cluster's services and nodes. The
+ * functions are pure.
+ */
 import type { HealthCheck, NodeSummary, ServiceSummary } from '../../model/index.ts';
 import { type AskedAt, count, curlLine, digLine, gist, some, snippetOf, type State } from '../../views/index.ts';
 import {
@@ -17,21 +20,21 @@ import {
   toneOf,
 } from '../host-view/index.ts';
 
-/** What an agent tells of its whole datacenter. */
+/** The agent's summary of its datacenter. */
 export interface Cluster {
   readonly services: readonly ServiceSummary[];
   readonly nodes: readonly NodeSummary[];
-  /** Checks that do not pass, critical ones first. */
+  /** The checks that are not passing, with critical ones first. */
   readonly trouble: readonly HealthCheck[];
 }
 
 export interface Entry {
   readonly key: string;
-  /** What may be looked for, in lower case. */
+  /** The lowercase text that the filter searches. */
   readonly words: string;
-  /** Service to ask for, if it is one. */
+  /** The service name for example queries, if the entry is a service. */
   readonly service: string | undefined;
-  /** Lines that set the first thing that can be set. */
+  /** A configuration snippet for the first setting that applies to the entry. */
   readonly setting?: string | undefined;
   readonly explain: (options: ExplanationOptions) => readonly Section[];
 }
@@ -40,7 +43,7 @@ export interface Listing {
   readonly title: string;
   readonly matter: (isWide: boolean) => Line;
   readonly entries: readonly Entry[];
-  /** Draws the entries at these places. */
+  /** Draws the entries at these indexes. */
   readonly draw: (places: readonly number[], look: Look) => Coast;
 }
 
@@ -53,7 +56,7 @@ export function hostListing(host: Host): Listing {
       const { container, port, state, service, own, skipped } = line;
       const tags = service?.tags ?? own?.Tags ?? [];
       const status = state === 'none' ? 'not registered' : state;
-      // What would register it, or its name.
+      // This is the setting that would register the port, or else the one that changes the service name.
       const set = skipped?.set[0] ?? service?.decisions.find((decision) => decision.set.length > 0)?.set[0];
       return {
         key: line.key,
@@ -67,10 +70,10 @@ export function hostListing(host: Host): Listing {
       const lines = places.map((place, index) => {
         const line = view.lines[place]!;
         const before = view.lines[places[index - 1] ?? -1];
-        // The first line that is left of a container has its name.
+        // After filtering, the first remaining row of a container shows its name.
         return { ...line, isFirst: line.container === undefined || line.container !== before?.container };
       });
-      // Who looks for something does not look for what has no line.
+      // A filtered list omits the footer about excluded and stopped containers.
       const isWhole = places.length === view.lines.length;
       return drawCoast(isWhole ? view : { lines, meant: [], ended: 0 }, look);
     },
@@ -80,7 +83,7 @@ export function hostListing(host: Host): Listing {
 const stateOf = ({ Critical, Warning }: Pick<ServiceSummary, 'Critical' | 'Warning'>): State =>
   Critical > 0 ? 'critical' : Warning > 0 ? 'warning' : 'passing';
 
-/** `critical 1 of 3`. */
+/** Formats a service's health as `critical 1 of 3`. */
 const healthOf = (it: ServiceSummary): string => {
   const state = stateOf(it);
   return state === 'passing' || it.Instances === 1 ? state : `${state} ${it.Critical || it.Warning} of ${it.Instances}`;
@@ -100,7 +103,7 @@ function matterOfAll(items: readonly Pick<ServiceSummary, 'Critical' | 'Warning'
   return [say(`${count(items.length, one)}${parts.length === 0 ? '' : ': '}`), ...parts];
 }
 
-/** What the checks say, each with where or of what it is. */
+/** Formats the output of each check, prefixed with its node or service. */
 const saidBy = (checks: readonly HealthCheck[], who: (check: HealthCheck) => string): Line[] =>
   checks.map((check) => [say(`  ${who(check)}: `), say(gist(check).trimEnd(), 'dim')]);
 
