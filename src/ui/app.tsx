@@ -1,4 +1,4 @@
-/** The frame around all pages, and which page an address means. Consul's own addresses mean the page that shows the same. */
+/** The application shell and the mapping from URLs to pages. The URLs of Consul's UI open the equivalent page. */
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { AgentSelf } from '../http/index.ts';
@@ -19,7 +19,7 @@ import { datacenter, go, parts, rawKey, to } from './router.ts';
 import { settings } from './settings.ts';
 
 interface Page {
-  /** Place in the navigation; -1 = none. */
+  /** The index in the navigation bar, or -1 for none. */
   readonly at: number;
   readonly title: string;
   readonly body: JSX.Element;
@@ -128,7 +128,7 @@ export function App(): JSX.Element {
   );
 }
 
-/** A menu where there is something to choose. */
+/** Shows the datacenter's name, or a selector if there are several datacenters. */
 function Datacenters(): JSX.Element {
   const all = useLive<readonly string[]>('/v1/catalog/datacenters');
   const names = all.data ?? [];

@@ -1,4 +1,7 @@
-/** Single keys for those who type faster than they point; none with Ctrl, Alt or Meta, none in fields, and a way to have none. */
+/**
+ * Single-key shortcuts. They are ignored in form fields and together with Ctrl, Alt or Meta, and the user can disable
+ * them.
+ */
 import { signal } from '@preact/signals';
 
 const offKey = 'portolan-keys-off';
@@ -22,12 +25,12 @@ export const keyList: readonly (readonly [string, string])[] = [
   ['?', 'this list'],
 ];
 
-/** Within this time `g` waits for its second key, ms. */
+/** How long `g` waits for its second key, in ms. */
 const chordMs = 1_500;
 
 export function listenToKeys(actions: {
   readonly open: (dialog: 'find' | 'keys') => void;
-  /** The pages in the order of `hsntko`. */
+  /** Returns the page URLs for the keys `hsntko`, in that order. */
   readonly pages: () => readonly string[];
   readonly go: (target: string) => void;
 }): void {

@@ -1,4 +1,4 @@
-/** Entry of the page. */
+/** The entry point of the web UI. */
 import { render } from 'preact';
 import { App } from './app.tsx';
 import { openDialog } from './components/dialogs.tsx';
@@ -17,6 +17,6 @@ listenToKeys({
 
 whenGone(() => {
   scrollTo(0, 0);
-  // Who hears the page begins at its content, as after a load.
+  // Focus moves to the content, so that screen readers start there as they do after a page load.
   document.querySelector<HTMLElement>('#page')?.focus({ preventScroll: true });
 });

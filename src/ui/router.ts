@@ -1,24 +1,27 @@
-/** Pages have real addresses below the content path; this knows the present one and goes to others without a load. */
+/**
+ * Client-side routing. Pages have real URLs below the content path, and navigation uses the History API without a page
+ * load.
+ */
 import { computed, signal } from '@preact/signals';
 import { settings } from './settings.ts';
 
 const here = (): string => location.pathname + location.search;
 const address = signal(here());
 
-/** Called after the page has changed, not after a change of its filter, nor of the line it explains. */
+/** Called after navigation to another page, but not when only the filter or the selected row changes. */
 let onGo: () => void = () => undefined;
 
 export function whenGone(callback: () => void): void {
   onGo = callback;
 }
 
-/** Parts of the path below the content path, decoded: `['dc1', 'services', 'web']`. */
+/** The decoded path segments below the content path, such as `['dc1', 'services', 'web']`. */
 export const parts = computed(() => {
   const path = address.value.split('?')[0]!;
   return path.slice(settings.contentPath.length).split('/').filter(Boolean).map(decodePart);
 });
 
-/** What follows `/kv/`, with every slash it has: keys may hold two in a row, and end with one. */
+/** The path after `/kv/` with all slashes preserved, because keys may contain consecutive or trailing slashes. */
 export const rawKey = computed(() => {
   const path = address.value.split('?')[0]!.slice(settings.contentPath.length);
   return path.split('/').slice(2).map(decodePart).join('/');
@@ -26,13 +29,13 @@ export const rawKey = computed(() => {
 
 export const query = computed(() => new URLSearchParams(address.value.split('?')[1] ?? ''));
 
-/** The datacenter that is looked at. */
+/** The selected datacenter. */
 export const datacenter = computed(() => {
   const [first] = parts.value;
   return first === undefined || first === 'setting' ? settings.datacenter : first;
 });
 
-/** An address in the datacenter that is looked at: `to('services', name)`. */
+/** Builds a page URL in the selected datacenter, as in `to('services', name)`. */
 export function to(...names: readonly string[]): string {
   return `${settings.contentPath}${[datacenter.value, ...names].map(encodeURIComponent).join('/')}`;
 }

@@ -1,11 +1,14 @@
-/** What the agent tells its page with the page itself: the same for everybody, so nothing in it is secret. */
+/**
+ * The settings that the agent embeds in the HTML page. They are the same for all users, so they must contain no
+ * secrets.
+ */
 export interface PageSettings {
-  /** Where all pages are, with slashes at both ends. */
+  /** The base path of all pages, with a leading and a trailing slash. */
   readonly contentPath: string;
   readonly datacenter: string;
-  /** Without a dot at the end: `consul`. */
+  /** The DNS domain without a trailing dot, such as `consul`. */
   readonly domain: string;
-  /** 0 when DNS is off. */
+  /** The DNS port, or 0 if DNS is disabled. */
   readonly dnsPort: number;
   readonly version: string;
 }

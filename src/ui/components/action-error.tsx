@@ -1,4 +1,4 @@
-/** Why something was not done, where one tried to do it. */
+/** Shows the error of a failed action next to its controls. */
 import type { JSX } from 'preact';
 
 export function Problem({ text }: { readonly text: string }): JSX.Element | null {

@@ -1,9 +1,9 @@
-/** What stands in monospace is there to be copied: a click does it. */
+/** A button that shows monospace text and copies it when clicked. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { say } from './live-region.tsx';
 
-/** How long it says "copied", ms. */
+/** How long the "copied" confirmation is shown, in ms. */
 const doneMs = 1_500;
 
 export function Copy({ text, children }: { readonly text: string; readonly children?: string }): JSX.Element {
@@ -16,7 +16,7 @@ export function Copy({ text, children }: { readonly text: string; readonly child
       say('Copied');
       setTimeout(() => setDone(false), doneMs);
     } catch {
-      // Without HTTPS or localhost there is no clipboard: the text is selected for the keyboard's own copy.
+      // The clipboard API requires HTTPS or localhost. The fallback selects the text so that the user can copy it.
       getSelection()?.selectAllChildren(button);
       say('Selected, copy it with your keyboard');
     }

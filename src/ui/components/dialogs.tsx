@@ -1,4 +1,4 @@
-/** What lies over a page for a moment: find, and the list of keys. */
+/** The modal dialogs for search and for the list of keyboard shortcuts. */
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
@@ -10,13 +10,13 @@ import { go, to } from '../router.ts';
 type Which = 'find' | 'keys';
 export const openDialog = signal<Which | undefined>(undefined);
 
-/** Hits shown; more letters find the rest. */
+/** The maximum number of search results. */
 const hitsMax = 9;
 
 export function Dialogs(): JSX.Element | null {
   const which = openDialog.value;
   const dialog = useRef<HTMLDialogElement>(null);
-  // Before the next key: what is typed right after `/` belongs into the field.
+  // A layout effect opens the dialog before the next key event, so that text typed right after `/` reaches the input.
   useLayoutEffect(() => {
     if (which !== undefined) dialog.current?.showModal();
   }, [which]);
@@ -77,7 +77,7 @@ const hitsOf = ({ Services, Nodes, Containers }: SummaryView): readonly Hit[] =>
   })),
 ];
 
-/** The name itself first, then what begins with it. */
+/** Returns the best matches, with exact matches first and prefix matches next. */
 function best(all: readonly Hit[], wanted: string): readonly Hit[] {
   const rank = (name: string): number => (name === wanted ? 0 : name.startsWith(wanted) ? 1 : 2);
   return all
@@ -91,10 +91,10 @@ function best(all: readonly Hit[], wanted: string): readonly Hit[] {
 function Find({ close }: { readonly close: () => void }): JSX.Element {
   const [text, setText] = useState('');
   const [at, setAt] = useState(0);
-  /** Enter was typed before the names had come. */
+  /** Whether Enter was pressed, possibly before the names were loaded. */
   const [isEntered, setEntered] = useState(false);
   const { data, refused, renew } = useSummary();
-  // A page that shows the summary already waits for services and nodes only, not for containers.
+  // The summary may be stale, because its blocking query returns for service and node changes but not for containers.
   useEffect(renew, []);
   const all = useMemo(() => (data === undefined ? pages() : [...hitsOf(data), ...pages()]), [data]);
   const wanted = text.trim().toLowerCase();

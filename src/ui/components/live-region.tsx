@@ -1,19 +1,19 @@
-/** What has changed, for those who hear the page. */
+/** An ARIA live region that announces changes to screen readers. */
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
 
 const said = signal('');
-/** Between two announcements, ms: whoever listens is not to be talked over. */
+/** The minimum time between two throttled announcements, in ms, so that they do not interrupt each other. */
 const restMs = 5_000;
 let lastMs = 0;
 let waiting: ReturnType<typeof setTimeout> | undefined;
 
-/** Said at once, as the answer to what somebody did. */
+/** Announces `text` immediately, as feedback for a user action. */
 export function say(text: string): void {
   said.value = text;
 }
 
-/** Said when there was quiet for a while; of several the last. */
+/** Announces `text` after the throttle interval. A newer call replaces a pending announcement. */
 export function tell(text: string): void {
   clearTimeout(waiting);
   waiting = setTimeout(

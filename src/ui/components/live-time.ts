@@ -1,15 +1,15 @@
-/** Times that grow while one looks at them. */
+/** Time formatting that updates every second. */
 import { signal } from '@preact/signals';
 import { clockOf, span } from '../../views/index.ts';
 
-/** The present time, ms. */
+/** The current time, in ms. */
 export const now = signal(Date.now());
 setInterval(() => {
   if (!document.hidden) now.value = Date.now();
 }, 1_000);
 
-/** `36 s`, `4 min`, `2 h`, `6 days`. */
+/** Formats an age as `36 s`, `4 min`, `2 h` or `6 days`. */
 export const age = (sinceMs: number): string => span(now.value - sinceMs);
 
-/** `14:41:26`, with the day when it is another. */
+/** Formats a time as `14:41:26`, with the date if it is not today. */
 export const clock = (ms: number): string => clockOf(ms, now.value);

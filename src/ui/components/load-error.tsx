@@ -1,4 +1,4 @@
-/** What stands in for data: who refuses and which rule would change it, who does not answer, what is still awaited. */
+/** Placeholders for missing data: access denied with the required ACL rule, an unreachable agent, and loading. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { token } from '../data/api.ts';
@@ -6,10 +6,10 @@ import type { Live } from '../data/live-query.ts';
 import { settings } from '../settings.ts';
 import { clock } from './live-time.ts';
 
-/** Shorter waits need no words, ms. */
+/** The delay before the loading message appears, in ms. */
 const patienceMs = 400;
 
-/** What agents answer where there are no tokens. */
+/** The agent's error message when ACLs are disabled. */
 const aclsAreOff = 'ACL support disabled';
 
 function WithoutAcls(): JSX.Element {
@@ -25,7 +25,7 @@ function WithoutAcls(): JSX.Element {
   );
 }
 
-/** @param rule of an ACL policy that would allow it */
+/** @param rule The ACL rule that would allow the action. */
 export function Denied({ what, rule }: { readonly what: string; readonly rule: string }): JSX.Element {
   return (
     <div class="note">
@@ -40,7 +40,10 @@ export function Denied({ what, rule }: { readonly what: string; readonly rule: s
   );
 }
 
-/** Draws `children` with the data, or says why there is none. Old data stays, dimmed, with the time it is from. */
+/**
+ * Renders `children` with the data, or the reason why there is none. Stale data stays visible, dimmed and with a
+ * timestamp.
+ */
 export function Loaded<T>(props: {
   readonly live: Live<T>;
   readonly what: string;

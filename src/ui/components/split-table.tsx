@@ -1,8 +1,11 @@
-/** Every list is a coast: land is where something runs, sea is how others know it, the harbour between carries the state. */
+/**
+ * The split table that lists use. The left side shows where something runs, the right side shows how it is registered,
+ * and the icon on the divider shows its state.
+ */
 import type { ComponentChildren, JSX } from 'preact';
 
 export interface Cell {
-  /** `land`, `port`, `name`, `addr`, `health`, `tags`, with `wide` and `last`. */
+  /** The cell's CSS classes: `land`, `port`, `name`, `addr`, `health` or `tags`, optionally with `wide` and `last`. */
   readonly place: string;
   readonly children?: ComponentChildren;
 }

@@ -1,4 +1,4 @@
-/** Signs of a state: a shape, a colour and a word; colours alone would tell some people nothing. */
+/** Status indicators. Each state has a shape, a colour and a word, because some users cannot distinguish colours. */
 import type { ComponentChildren, JSX } from 'preact';
 import type { State } from '../../views/index.ts';
 
@@ -33,7 +33,7 @@ export function Mark({ state }: { readonly state: State }): JSX.Element {
   );
 }
 
-/** A bay in the coast with the mark in its mouth. */
+/** A status icon in a semicircular notch of the split table's divider. */
 export function Harbour({ state }: { readonly state: State }): JSX.Element {
   return (
     <svg class="harbour" viewBox="0 0 32 32" aria-hidden="true">
@@ -54,7 +54,7 @@ const words: Readonly<Record<State, string>> = {
   none: 'not registered',
 };
 
-/** Only trouble takes colour. */
+/** The name of a state. Every state except passing is highlighted. */
 export function Word({ state }: { readonly state: State }): JSX.Element {
   return state === 'passing' ? <>passing</> : <b class={tones[state]}>{words[state]}</b>;
 }

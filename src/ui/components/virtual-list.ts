@@ -1,20 +1,20 @@
 import type { RefObject } from 'preact';
-/** Long lists draw only the rows around the view; what is above and below is empty height. */
+/** Virtual scrolling for long lists. Only the rows near the viewport are rendered, and spacers replace the rest. */
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 
-/** Rows drawn beyond both ends of the view, so that a quick hand sees no gap, px. */
+/** The height rendered beyond each end of the viewport, in px, so that fast scrolling shows no gap. */
 const beyondPx = 800;
-/** Shorter lists are drawn whole: the browser's own search finds everything then. */
+/** Lists up to this length are rendered completely, so that the browser's search finds every row. */
 const wholeMax = 200;
 
 export interface ListWindow {
   readonly first: number;
-  /** Exclusive. */
+  /** The exclusive end index. */
   readonly last: number;
-  /** Heights of what is not drawn, px. */
+  /** The heights of the spacers above and below the rendered rows, in px. */
   readonly above: number;
   readonly below: number;
-  /** For an element at the top of the list. */
+  /** Must be attached to an element at the top of the list. */
   readonly ref: RefObject<HTMLDivElement | null>;
 }
 
@@ -47,7 +47,7 @@ export function useWindow(heights: readonly number[]): ListWindow {
   return { first, last, above: tops[first]!, below: tops.at(-1)! - tops[last]!, ref };
 }
 
-/** The row that covers a height, by halving. */
+/** Finds the row at a vertical offset by binary search. */
 function rowAt(tops: readonly number[], px: number): number {
   let low = 0;
   let high = tops.length - 2;

@@ -1,10 +1,10 @@
-/** Asks the agent that served the page: same origin, with the token of this tab. */
+/** Sends requests to the agent that served the page, with this tab's ACL token. */
 import { signal } from '@preact/signals';
 import { isCanonicalPath } from '../canonical-path.ts';
 
 const tokenKey = 'portolan-token';
 
-/** Lives as long as the tab and travels as a header, never in an address. */
+/** The token is stored for the lifetime of the tab and is sent in a header, never in a URL. */
 export const token = signal(sessionStorage.getItem(tokenKey) ?? '');
 
 export function setToken(secret: string): void {
@@ -13,7 +13,7 @@ export function setToken(secret: string): void {
   token.value = secret;
 }
 
-/** The agent answered, and refused. */
+/** The agent returned an error response. */
 export class RefusedError extends Error {
   readonly status: number;
 
@@ -23,7 +23,7 @@ export class RefusedError extends Error {
     this.status = status;
   }
 
-  /** Its token may not do this. */
+  /** Whether the token lacks permission for the request. */
   get isDenied(): boolean {
     return this.status === 403 || /Permission denied|ACL not found/.test(this.message);
   }
@@ -31,7 +31,7 @@ export class RefusedError extends Error {
 
 export interface Reply {
   readonly text: string;
-  /** X-Consul-Index; 0 when the answer cannot be waited for. */
+  /** The `X-Consul-Index` header, or 0 if the endpoint does not support blocking queries. */
   readonly index: number;
 }
 
@@ -59,7 +59,7 @@ export async function ask(
   return { text, index: Number(response.headers.get('X-Consul-Index') ?? 0) };
 }
 
-/** `path` with a parameter more. */
+/** Appends a query parameter to `path`. */
 export function withQuery(path: string, name: string, value: string | number): string {
   return `${path}${path.includes('?') ? '&' : '?'}${name}=${encodeURIComponent(value)}`;
 }

@@ -1,4 +1,4 @@
-/** The short lines of a whole datacenter: one answer for all pages that list it. */
+/** Watches the datacenter summary. All pages that list services or nodes share this one query. */
 import type { SummaryView } from '../../http/index.ts';
 import type { ServiceSummary } from '../../model/index.ts';
 import type { State } from '../../views/index.ts';

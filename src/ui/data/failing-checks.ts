@@ -1,4 +1,4 @@
-/** What the checks say that are in trouble, for lists whose own data only counts them. */
+/** Fetches the output of failing checks for lists whose own data has only counts. */
 import { useMemo } from 'preact/hooks';
 import type { HealthCheck } from '../../model/index.ts';
 import { count, gist } from '../../views/index.ts';
@@ -6,19 +6,22 @@ import { datacenter } from '../router.ts';
 import { useLive } from './live-query.ts';
 
 export interface TroubleLine {
-  /** How many instances are concerned. */
+  /** The number of affected instances, as text. */
   readonly many: string;
-  /** The first check's first line; for a service also where, when all of it is on one node. */
+  /**
+   * The first line of the first check's output. For a service it also names the node if several failing checks are all
+   * on that node.
+   */
   readonly line: string;
 }
 
-/** By the name of the service, or of the node, that the checks are about. */
+/** Summarizes the failing checks by service name or by node name. */
 export function useTrouble(column: 'ServiceName' | 'Node'): ReadonlyMap<string, TroubleLine> {
   const dc = encodeURIComponent(datacenter.value);
   const critical = useLive<readonly HealthCheck[]>(`/v1/health/state/critical?dc=${dc}`);
   const warning = useLive<readonly HealthCheck[]>(`/v1/health/state/warning?dc=${dc}`);
   return useMemo(() => {
-    // Critical first, so that it stands before warnings about the same.
+    // Critical checks come first, so that they take precedence over warnings for the same name.
     const by = new Map<string, HealthCheck[]>();
     for (const check of [...(critical.data ?? []), ...(warning.data ?? [])]) {
       const list = by.get(check[column]);

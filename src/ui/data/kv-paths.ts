@@ -1,8 +1,8 @@
-/** Where a key has its page, and where the agent has it. */
+/** Builds the page URL and the API URL of a KV key. */
 import { datacenter } from '../router.ts';
 import { settings } from '../settings.ts';
 
-/** A key as it stands in the address of its page: slashes stay, and two of them stay two. */
+/** Encodes a key for a URL path. Slashes are preserved, including consecutive ones. */
 const encoded = (key: string): string => key.split('/').map(encodeURIComponent).join('/');
 export const kvPath = (key: string): string => `${settings.contentPath}${datacenter.value}/kv/${encoded(key)}`;
 export const kvApi = (key: string, query = ''): string =>

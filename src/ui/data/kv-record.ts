@@ -1,17 +1,17 @@
-/** A key's value as it is stored: bytes, 64-bit flags, and the version that a save must still find. */
+/** Parses a KV entry into its bytes, its 64-bit flags and the modify index for compare-and-set. */
 export interface KvRecord {
   readonly key: string;
   readonly bytes: Uint8Array<ArrayBuffer>;
-  /** Undefined when the bytes are no text. */
+  /** Undefined if the value is not editable text. */
   readonly text: string | undefined;
-  /** All 64 bits, as decimal digits: numbers of this language hold 53. */
+  /** The 64-bit flags as a decimal string, because JavaScript numbers have only 53 bits of precision. */
   readonly flags: string;
   readonly version: number;
   readonly session: string;
 }
 
 export function parseKv(answer: string): KvRecord {
-  // Digits beyond 2^53 would be lost on the way through JSON.parse.
+  // The flags are quoted, because JSON.parse would round values beyond 2^53.
   const exact = answer.replace(/"Flags":\s*(\d+)/g, '"Flags":"$1"');
   const [entry] = JSON.parse(exact) as readonly {
     readonly Key: string;
@@ -35,14 +35,14 @@ export function parseKv(answer: string): KvRecord {
 function textOf(bytes: Uint8Array<ArrayBuffer>): string | undefined {
   try {
     const text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
-    // A field for text would change these without a word.
+    // A textarea would silently alter NUL and carriage return characters.
     return /[\0\r]/.test(text) ? undefined : text;
   } catch {
     return undefined;
   }
 }
 
-/** `113 bytes, valid JSON`. */
+/** Describes a value, such as `113 bytes, valid JSON`. */
 export function describe({ bytes, text }: KvRecord): string {
   const size = `${bytes.length.toLocaleString('en')} bytes`;
   if (text === undefined) return `${size}, no plain text`;

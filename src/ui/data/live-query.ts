@@ -1,32 +1,34 @@
 /**
- * Live answers: one request an address, shared by all who show it. What the agent can wait for is asked as a blocking
- * query, the rest from time to time. A hidden tab asks nothing. An answer that stays away leaves the last one standing,
- * with the time since when it is old.
+ * Live queries for the UI. All components that use the same URL share one request. Endpoints that support it are
+ * watched with blocking queries, and the others are polled. A hidden tab sends no requests. If the agent is
+ * unreachable, the last response is kept along with the time of the first failure.
  */
 import { effect, type Signal, signal } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';
 import { ask, RefusedError, token, withQuery } from './api.ts';
 
-/** One wait; proxies cut idle connections after a minute, s. */
+/** The wait of a blocking query, in seconds. Proxies often close idle connections after a minute. */
 const waitS = 50;
-/** Between two answers, so that a busy cluster does not keep the page drawing, ms. */
+/** The minimum delay between queries, in ms, so that a busy cluster does not cause constant rendering. */
 const restMs = 300;
-/** What cannot be waited for is asked this often, ms. */
+/** The polling interval for endpoints without blocking queries, in ms. */
 const pollMs = 10_000;
-/** What hardly changes while a page is open is asked this often: fifty pages shall cost an agent next to nothing, ms. */
+/**
+ * The polling interval for data that rarely changes, in ms. It keeps the load of 50 open pages on an agent negligible.
+ */
 const settledMs = 60_000;
 const settledPaths: readonly string[] = ['/v1/agent/self', '/v1/catalog/datacenters'];
-/** After a failure, ms: first and longest pause. */
+/** The initial and the maximum backoff after a failure, in ms. */
 const retryFirstMs = 500;
 const retryMaxMs = 8_000;
-/** Asked again after a refusal: somebody may have given the right meanwhile, ms. */
+/** The retry delay after a 4xx response, in ms. The permission may have been granted in the meantime. */
 const refusedMs = 10_000;
 
 export interface Live<T> {
   readonly data?: T;
-  /** The agent refuses; there is no data then. */
+  /** The agent's error response. If it is set, there is no data. */
   readonly refused?: RefusedError;
-  /** Wall time since when the agent does not answer, ms. */
+  /** The wall-clock time since which the agent has been unreachable, in ms. */
   readonly lostSince?: number;
 }
 
@@ -52,12 +54,12 @@ class Feed {
     this.look();
     return () => {
       this.#users--;
-      // Whoever leaves a page often comes back to it at once.
+      // The query is stopped after a delay, because users often return to a page immediately.
       setTimeout(() => this.look(), restMs);
     };
   }
 
-  /** Begins or ends asking, as tab and users have it. */
+  /** Starts or stops the query, depending on the tab's visibility and the number of subscribers. */
   look(): void {
     const isWanted = this.#users > 0 && !document.hidden;
     if (isWanted && this.#run === undefined) {
@@ -66,21 +68,24 @@ class Feed {
     } else if (!isWanted) this.#end();
   }
 
-  /** Asks anew, as with another token. */
+  /** Discards the data and queries again, for example after the token changes. */
   restart(): void {
     this.#end();
     this.live.value = {};
     this.look();
   }
 
-  /** Asks at once, for news that wakes no waiting query; the last answer stands meanwhile. */
+  /**
+   * Queries again immediately and keeps the current data meanwhile. It detects changes that do not wake a blocking
+   * query.
+   */
   renew(): void {
     if (this.live.peek().data === undefined) return;
     this.#end();
     this.look();
   }
 
-  /** Ends the pause before the next question. */
+  /** Skips the rest of the delay before the next query. */
   refresh(): void {
     this.#wake();
   }
@@ -100,7 +105,7 @@ class Feed {
         const reply = await ask(path, { signal: abort });
         this.live.value = { data: this.#parse(reply.text) };
         retryMs = retryFirstMs;
-        // An index that went back belongs to another life of the agent: the next question waits for nothing.
+        // An index that went backwards means that the agent restarted, so the next query does not block.
         index = reply.index < index ? 0 : reply.index;
         if (reply.index === 0) pauseMs = settledPaths.includes(this.#path) ? settledMs : pollMs;
       } catch (error) {
@@ -126,7 +131,7 @@ class Feed {
 }
 
 const feeds = new Map<string, Feed>();
-/** Feeds kept with their last answer, so that a page one comes back to is there at once. */
+/** The maximum number of cached queries. Their last responses let a revisited page render immediately. */
 const feedsMax = 60;
 
 function feedOf(path: string, parse: (text: string) => unknown): Feed {
@@ -152,7 +157,7 @@ effect(() => {
   for (const feed of feeds.values()) feed.restart();
 });
 
-/** The present answer; the component is drawn again with each new one. Without a path nothing is asked. */
+/** Returns the current response and re-renders the component for each new one. Without a path, no request is sent. */
 export function useLive<T>(
   path: string | undefined,
   parse: (text: string) => unknown = JSON.parse,
@@ -162,7 +167,7 @@ export function useLive<T>(
   return { ...(feed?.live.value as Live<T> | undefined), refresh: () => feed?.refresh(), renew: () => feed?.renew() };
 }
 
-/** Asks once more for what is shown at `path`, as after a change of one's own. */
+/** Refreshes the query for `path`, for example after a write from this page. */
 export function refresh(path: string): void {
   feeds.get(path)?.refresh();
 }

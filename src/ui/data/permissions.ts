@@ -1,4 +1,4 @@
-/** Whether the token of this tab may write something: no page shows a button that cannot work. */
+/** Checks whether this tab's token has write access, so that pages can hide buttons that would fail. */
 import { useEffect, useState } from 'preact/hooks';
 import { datacenter } from '../router.ts';
 import { ask, token } from './api.ts';
@@ -9,7 +9,10 @@ export interface Right {
   readonly segment?: string;
 }
 
-/** True until the agent says no: the write itself is refused with its reason, should that answer be missing. */
+/**
+ * Returns true unless the agent denies the permission. If the check itself fails, a forbidden write still fails later
+ * with its own error.
+ */
 export function useMayWrite({ resource, segment = '' }: Right): boolean {
   const [may, setMay] = useState(true);
   const secret = token.value;

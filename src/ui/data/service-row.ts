@@ -1,10 +1,10 @@
 import type { State } from '../../views/index.ts';
 
-/** What a list shows of a service. */
+/** One row of the service list. */
 export interface ServiceLine {
   readonly name: string;
   readonly tags: readonly string[];
-  /** On how many nodes. */
+  /** The number of nodes that run the service. */
   readonly nodes: number;
   readonly instances: number;
   readonly state: State;

@@ -1,6 +1,6 @@
 /**
- * Since when an instance is as it is. The catalog has no times, so this is what the open pages have seen: of what has
- * not turned since they first showed it nothing is known.
+ * Tracks when each service instance entered its current state. The catalog has no timestamps, so the time is known only
+ * for changes that this tab observed.
  */
 import type { State } from '../../views/index.ts';
 
@@ -9,13 +9,16 @@ interface Seen {
   readonly sinceMs: number | undefined;
 }
 
-/** Instances that are remembered; with more all are seen anew. */
+/** The maximum number of tracked instances. Beyond it, the tracker is cleared. */
 export const seenMax = 20_000;
 
 export class Turned {
   readonly #seen = new Map<string, Seen>();
 
-  /** Notes how an instance is now. @returns when it became so, undefined when that was before it was first seen. */
+  /**
+   * Records the current state of an instance.
+   * @returns the time of its last state change, or undefined if no change was observed.
+   */
   note(instance: string, state: State, nowMs: number): number | undefined {
     const before = this.#seen.get(instance);
     if (before?.state === state) return before.sinceMs;

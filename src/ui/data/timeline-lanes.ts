@@ -1,4 +1,4 @@
-/** The last hour of each service of a host, as lanes of states. */
+/** Computes the timeline lanes, which show the states of each of a host's services over the last hour. */
 import type { HealthCheck, TimelineEvent } from '../../model/index.ts';
 import { byTrouble, checksByService, type State, stateOf, worstOf } from '../../views/index.ts';
 
@@ -9,16 +9,16 @@ interface Segment {
 }
 
 export interface Lane {
-  /** Of the service. */
+  /** The service ID. */
   readonly id: string;
-  /** Its name, or its container's where several have that name. */
+  /** The service name, or the container name if several services share the name. */
   readonly label: string;
   readonly segments: readonly Segment[];
 }
 
 /**
- * Each service's states one after the other, trouble first. What was before the first event is not shown, since it is not
- * known.
+ * Returns each service's sequence of states, with the worst current state first. The time before a service's first
+ * event is omitted, because its state is unknown.
  */
 export function lanesOf(events: readonly TimelineEvent[], checks: readonly HealthCheck[]): readonly Lane[] {
   const lanes = new Map<
@@ -37,7 +37,7 @@ export function lanesOf(events: readonly TimelineEvent[], checks: readonly Healt
   }
   const checksOf = checksByService(checks);
   for (const [id, lane] of lanes) {
-    // A service that came with a state of its own has had it ever since.
+    // A service without a recorded state change has had its current state since it was registered.
     if (lane.hasTurned) continue;
     const state = worstOf(checksOf(id).map(({ Status }) => stateOf(Status)));
     lane.segments = lane.segments.map((segment) => ({ ...segment, state }));

@@ -1,4 +1,7 @@
-/** The whole cluster as one coast: a point a service, as high as it has instances; who is in trouble is named. */
+/**
+ * An area chart of all services. Each point is a service, its height shows the number of instances, and failing
+ * services are labelled.
+ */
 import type { JSX } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { byTrouble } from '../../views/index.ts';
@@ -7,14 +10,14 @@ import type { ServiceLine } from '../data/service-row.ts';
 import { go, to } from '../router.ts';
 
 const height = 164;
-/** Where the coast meets the letters below, px. */
+/** The y coordinate of the baseline, above the axis letters, in px. */
 const floor = height - 16;
-/** A point narrower than this is nothing to see: services share one then, px. */
+/** The minimum width of a point, in px. Services are grouped into one point if it would be narrower. */
 const pointPx = 3;
-/** Names that still can be told apart. */
+/** The maximum number of labels that stay legible. */
 const namesMax = 12;
 const nameGapPx = 18;
-/** Points in trouble that are drawn; more would be a line. */
+/** The maximum number of markers for failing services. More would merge into a line. */
 const marksMax = 500;
 
 export function Profile({ services }: { readonly services: readonly ServiceLine[] }): JSX.Element {
@@ -111,7 +114,10 @@ function Drawing({
   );
 }
 
-/** The first in trouble with room around them, so that names stand along the whole coast; then whoever is next. */
+/**
+ * Chooses the failing services to label. It prefers those that are spaced apart, so that labels spread across the
+ * chart, and then fills up in order.
+ */
 function spread<T extends { readonly index: number }>(trouble: readonly T[], all: number): T[] {
   const chosen: T[] = [];
   for (const gap of [all / (2 * namesMax), 0]) {
@@ -124,7 +130,7 @@ function spread<T extends { readonly index: number }>(trouble: readonly T[], all
   return chosen;
 }
 
-/** Half-way between two points the curve has the slope of the line between them: a coast, no saw. */
+/** Builds a smooth SVG path. Midway between two points, the curve is tangent to the straight line between them. */
 function coastline(points: readonly (readonly [number, number])[], width: number): string {
   const curves = points.map(([x, y], index) => {
     const [nextX, nextY] = points[index + 1] ?? [width, y];
@@ -133,7 +139,7 @@ function coastline(points: readonly (readonly [number, number])[], width: number
   return `M0 ${points[0]![1].toFixed(1)}${curves.join('')}H${width}`;
 }
 
-/** First letters where there is room for them. */
+/** Returns the initial letters for the axis, omitting those that would overlap. */
 function letters(services: readonly ServiceLine[], width: number): readonly { letter: string; x: number }[] {
   const found: { letter: string; x: number }[] = [];
   const seen = new Set<string>();

@@ -1,4 +1,7 @@
-/** One line of the host's coast: what is the matter, what to copy, and for each value the reason and what changes it. */
+/**
+ * The details panel of one host row. It shows the state, example queries, and the source of each value with the setting
+ * that changes it.
+ */
 import type { JSX } from 'preact';
 import type { TimelineEvent } from '../../model/index.ts';
 import type { Decision } from '../../registrator/index.ts';
@@ -87,7 +90,10 @@ const Back = ({ node }: { readonly node: string }): JSX.Element => (
   </p>
 );
 
-/** For addresses that somebody kept, and what the timeline tells of. @param props.reason why it is left out on purpose */
+/**
+ * The panel for a container without a row, which is reached from a bookmark or the timeline.
+ * @param props.reason Why the container is intentionally excluded, if it is.
+ */
 export function NotHere(props: {
   readonly name: string;
   readonly node: string;
@@ -192,7 +198,10 @@ function Notes({ line }: { readonly line: HostLine }): JSX.Element | null {
   );
 }
 
-/** Changes on this host shortly before the check turned, nearest first. It says "earlier", never "because". */
+/**
+ * Lists the host's events shortly before the check changed state, nearest first. The wording does not claim that they
+ * caused the change.
+ */
 function JustBefore(props: {
   readonly line: HostLine;
   readonly events: readonly TimelineEvent[];

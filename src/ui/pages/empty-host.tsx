@@ -1,4 +1,7 @@
-/** The host's page before its first service: what to type, and what will then stand here. */
+/**
+ * The host page before the first service is registered. It shows how to start a container and a preview of the
+ * resulting row.
+ */
 import type { JSX } from 'preact';
 import { Copy } from '../components/copy-button.tsx';
 import { Coast, Row } from '../components/split-table.tsx';

@@ -1,4 +1,4 @@
-/** The host that served the page: its containers, what others know of them, and why. */
+/** The page for the agent's own host, with its containers, their services and the reasons for each registration. */
 import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { AgentSelf, RegistratorView, TimelineView } from '../../http/index.ts';
@@ -45,7 +45,7 @@ export function HostPage(props: { readonly node: string; readonly selected: stri
   const checks = useLive<Readonly<Record<string, HealthCheck>>>('/v1/agent/checks');
   const services = useLive<Readonly<Record<string, NodeService>>>('/v1/agent/services');
   const self = useLive<AgentSelf>('/v1/agent/self');
-  // Neither list can be waited for, but the timeline tells when they are others.
+  // Neither endpoint supports blocking queries, so both are refreshed when the timeline changes.
   useEffect(() => {
     checks.refresh();
     services.refresh();
@@ -164,7 +164,10 @@ function HostCoast(props: {
   );
 }
 
-/** Of a port that is there no more, the first one of its container; -1 when that is gone, too. */
+/**
+ * Returns the index of the selected row. If that port is gone it returns the container's first row, and if the
+ * container is gone it returns -1.
+ */
 function lineOf(lines: readonly HostLine[], selected: string): number {
   const at = lines.findIndex(({ key }) => key === selected);
   return at >= 0 ? at : lines.findIndex(({ container }) => container?.name === selected.split('/')[0]);
@@ -181,7 +184,7 @@ function HostRow({
 }): JSX.Element {
   const { container, isFirst, port, service, own, skipped, state, since, checks } = line;
   const target = to('nodes', node, 'containers', ...line.key.split('/'));
-  // With j and k the panel follows; Enter makes it a page in the history.
+  // Moving the focus with j and k updates the panel without adding a history entry.
   const follow = (): void => go(target, { replace: true });
   const land = {
     place: 'land',
@@ -207,7 +210,7 @@ function HostRow({
         on={on}
         cells={[
           land,
-          // Of a service a narrow page shows the address instead.
+          // Narrow layouts keep this port, but show the address instead of the port for a registered service.
           {
             place: 'port only',
             children: port !== '' && (
@@ -277,7 +280,7 @@ function HostRow({
 
 const stateWord = ({ Status }: HealthCheck) => (Status === 'critical' || Status === 'warning' ? Status : 'passing');
 
-/** The sentence with its first words in the colour of the trouble. */
+/** Renders the summary sentence with its leading clause in the colour of the worst state. */
 function Sentence({ view, text }: { readonly view: HostView; readonly text: string }): JSX.Element {
   const { critical, warning } = countStates(view);
   const words =

@@ -1,4 +1,6 @@
-/** One value, changed only if it is still the one that was read; what somebody else wrote meanwhile is shown, not lost. */
+/**
+ * The editor for one KV value. It saves with compare-and-set, and shows a concurrent change instead of overwriting it.
+ */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { bytes } from '../../views/index.ts';
@@ -13,7 +15,7 @@ import { refresh, useLive } from '../data/live-query.ts';
 import { useMayWrite } from '../data/permissions.ts';
 import { go } from '../router.ts';
 
-/** Of a value that is no text, so many bytes are shown. */
+/** The number of bytes of a binary value that are shown. */
 const hexBytes = 256;
 const writeRule = (name: string): string => `key "${name}" { policy = "write" }`;
 
@@ -36,7 +38,7 @@ export function KvEditor({ name }: { readonly name: string }): JSX.Element {
 }
 
 function Value({ record, may }: { readonly record: KvRecord; readonly may: boolean }): JSX.Element {
-  /** What the person began with, and wrote since. */
+  /** `base` is the record that editing started from, and `draft` is the edited text. */
   const [base, setBase] = useState(record);
   const [draft, setDraft] = useState(record.text ?? '');
   const [problem, setProblem] = useState('');
@@ -44,7 +46,7 @@ function Value({ record, may }: { readonly record: KvRecord; readonly may: boole
   const short = record.key.slice(record.key.lastIndexOf('/') + 1);
   const isChanged = draft !== (base.text ?? '');
   const isOvertaken = record.version !== base.version;
-  // Nothing of one's own to lose: the new value simply appears.
+  // Without local edits, the new value replaces the old one without a prompt.
   if (isOvertaken && !isChanged) {
     setBase(record);
     setDraft(record.text ?? '');
@@ -155,7 +157,7 @@ function Value({ record, may }: { readonly record: KvRecord; readonly may: boole
   );
 }
 
-/** Bytes that a text field would spoil: to look at, to take away, to replace whole. */
+/** Shows a binary value, which a textarea would corrupt, as hex. The user can download it or replace it with a file. */
 function Binary(props: {
   readonly record: KvRecord;
   readonly may: boolean;
@@ -202,7 +204,7 @@ export function NewKey({ folder }: { readonly folder: string }): JSX.Element {
   const key = folder + name;
   const create = async (): Promise<void> => {
     try {
-      // Version 0: only if nobody has made it.
+      // `cas=0` creates the key only if it does not exist.
       const { text } = await ask(`${kvApi(key)}&cas=0`, { method: 'PUT', body: value });
       if (text.trim() === 'true') go(key.endsWith('/') ? kvPath(key) : `${kvPath(key)}/edit`);
       else setProblem(`${key} exists already.`);

@@ -1,4 +1,4 @@
-/** Keys like folders on the left, the value of one on the right. */
+/** The KV page, with a folder view of the keys on the left and the selected value on the right. */
 import type { JSX } from 'preact';
 import { count } from '../../views/index.ts';
 import { Loaded } from '../components/load-error.tsx';
@@ -7,10 +7,10 @@ import { useLive } from '../data/live-query.ts';
 import { datacenter } from '../router.ts';
 import { KvEditor, NewKey } from './kv-editor.tsx';
 
-/** More keys of one folder than this are counted, not listed. */
+/** The maximum number of keys listed for one folder. The rest are only counted. */
 const shownMax = 1_000;
 
-/** @param path what follows `/kv/`, decoded; `/edit` and `/create` at its end say what to do there. */
+/** @param path The decoded path after `/kv/`. A trailing `/edit` or `/create` selects the action. */
 export function KvPage({ path }: { readonly path: string }): JSX.Element {
   const action = /(?:^|\/)(edit|create)$/.exec(path)?.[1];
   const place = action === undefined ? path : path.slice(0, -action.length).replace(/\/$/, '');
@@ -21,7 +21,7 @@ export function KvPage({ path }: { readonly path: string }): JSX.Element {
       : `${place}/`
     : place.slice(0, place.lastIndexOf('/') + 1);
   const keys = useLive<readonly string[]>(kvApi(folder, '&keys&separator=/'));
-  // An empty folder is no refusal.
+  // A 404 means that the folder is empty.
   const live = keys.refused?.status === 404 ? { data: [] } : keys;
   return (
     <div class={action === undefined ? 'split even' : 'split even detail'}>

@@ -1,4 +1,7 @@
-/** The hosts of a datacenter, and one that is not the page's own: the catalog knows its services, only its agent the rest. */
+/**
+ * The node list and the page for a remote node. That page shows only catalog data, because container details are
+ * available only from the node's own agent.
+ */
 import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { HealthCheck, Member, NodeService, NodeSummary } from '../../model/index.ts';
@@ -14,7 +17,7 @@ import { useLive } from '../data/live-query.ts';
 import { datacenter, to } from '../router.ts';
 import { settings } from '../settings.ts';
 
-/** Of `/v1/internal/ui/node/NAME`. */
+/** The response of `/v1/internal/ui/node/NAME`. */
 interface NodeInfo {
   readonly Node: string;
   readonly Address: string;
@@ -144,11 +147,11 @@ function NodeRow(props: {
   );
 }
 
-/** What kind of agent it is, by its own word. */
+/** Shows the agent's product and role, based on its gossip tags. */
 function AgentOf({ member }: { readonly member: Member | undefined }): JSX.Element {
   if (member === undefined) return <span class="muted">no agent, registered from outside</span>;
   const { role, build = '' } = member.Tags;
-  // Of ours it says which version they are compatible with.
+  // A Portolan agent's build tag holds the compatible Consul version, followed by `:portolan`.
   const [version, ours] = build.split(':');
   return (
     <>

@@ -1,4 +1,6 @@
-/** Who is a server, who leads, what may fail; and the way to all that is set for the whole datacenter. */
+/**
+ * The operations page, with the servers, the leader, the failure tolerance and links to the datacenter-wide records.
+ */
 import type { JSX } from 'preact';
 import type { DatacenterView } from '../../http/index.ts';
 import { count, datacenterLines, datacentersInWords } from '../../views/index.ts';
@@ -11,7 +13,7 @@ import { datacenter, to } from '../router.ts';
 import { settings } from '../settings.ts';
 import { kinds } from './record-kinds.tsx';
 
-/** Of `/v1/operator/autopilot/health`. */
+/** The response of `/v1/operator/autopilot/health`. */
 interface Autopilot {
   readonly Healthy: boolean;
   readonly FailureTolerance: number;
@@ -31,7 +33,7 @@ interface Autopilot {
 export function OperatePage(): JSX.Element {
   const dc = encodeURIComponent(datacenter.value);
   const health = useLive<Autopilot>(`/v1/operator/autopilot/health?dc=${dc}`, parseHealth);
-  // An unhealthy cluster is told with status 429.
+  // An unhealthy cluster returns its report with status 429.
   const live: Live<Autopilot> =
     health.refused?.status === 429 ? { data: JSON.parse(health.refused.message) as Autopilot } : health;
   return (
@@ -58,7 +60,7 @@ export function OperatePage(): JSX.Element {
   );
 }
 
-/** Where there are others. */
+/** Lists the datacenters if there is more than one. */
 function Datacenters(): JSX.Element | null {
   const { data } = useLive<readonly DatacenterView[]>('/v1/internal/ui/datacenters');
   if (data === undefined || data.length < 2) return null;

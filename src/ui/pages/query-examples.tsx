@@ -1,4 +1,4 @@
-/** How to ask for a service from a shell; host and port are those by which the page itself was reached. */
+/** Example shell commands that query a service. They use the host and port from which the page was loaded. */
 import type { JSX } from 'preact';
 import { type AskedAt, curlLine, digLine } from '../../views/index.ts';
 import { Copy } from '../components/copy-button.tsx';

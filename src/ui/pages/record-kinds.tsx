@@ -1,29 +1,29 @@
-/** What is set for a whole datacenter, a line a kind: where it is listed, what a list shows, how one is written. */
+/** Defines each kind of datacenter-wide record, with its API endpoints and its list columns. */
 import type { ComponentChildren } from 'preact';
 
-/** A record as the API gives it. */
+/** A record as the API returns it. */
 export type Entry = Readonly<Record<string, unknown>>;
 
 export interface RecordKind {
   readonly title: string;
   readonly about: string;
-  /** Of one record, for buttons and sentences. */
+  /** The singular name, for buttons and sentences. */
   readonly one: string;
   readonly list: string;
   readonly columns: readonly (readonly [string, (entry: Entry) => ComponentChildren])[];
-  /** What tells two of them apart; it stands in the address of its page. */
+  /** Returns the record's unique key, which is used in the URL of its page. */
   readonly keyOf: (entry: Entry) => string;
-  /** Where one is read whole; not given when the list has everything. */
+  /** Returns the endpoint for the full record. It is omitted if the list contains full records. */
   readonly read?: (key: string) => string;
   readonly create?: { readonly method: 'PUT' | 'POST'; readonly path: string; readonly template: Entry };
   readonly update?: (key: string) => { readonly method: 'PUT'; readonly path: string };
   readonly remove?: (key: string) => { readonly method: 'PUT' | 'DELETE'; readonly path: string };
-  /** For `/v1/internal/acl/authorize`, and as a rule for a person. */
+  /** The resource name for `/v1/internal/acl/authorize`. `rule` holds the ACL rules that are shown to the user. */
   readonly resource: string;
   readonly rule: { readonly read: string; readonly write: string };
 }
 
-/** A field as text; what is no text as JSON has it. */
+/** Returns a function that reads a field as text. Non-string values are formatted as JSON. */
 const text =
   (name: string) =>
   (entry: Entry): string => {

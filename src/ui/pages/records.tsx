@@ -1,4 +1,7 @@
-/** A kind of what is set for a datacenter: its list, and one of them to read, change and remove as the API has it. */
+/**
+ * The page for one kind of datacenter-wide record. It lists the records and lets the user view, edit and delete one as
+ * JSON.
+ */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { count } from '../../views/index.ts';
@@ -130,7 +133,7 @@ function Whole(props: {
   );
 }
 
-/** What the servers keep themselves and a person does not write. */
+/** The fields that the servers maintain, which are hidden in the editor. */
 const kept = new Set(['CreateIndex', 'ModifyIndex', 'CreateTime', 'Hash', 'CreatedAt', 'UpdatedAt', 'Precedence']);
 
 function Editor(props: {

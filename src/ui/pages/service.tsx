@@ -1,4 +1,4 @@
-/** One service: which instances answer, which do not and why, and how to reach it. */
+/** The page for one service, with the health of its instances and example queries. */
 import type { JSX } from 'preact';
 import type { HealthCheck, Node, NodeService } from '../../model/index.ts';
 import { byTrouble, count, gist, hostPort, portText, some, type State, stateOf, worstOf } from '../../views/index.ts';
@@ -19,9 +19,9 @@ export interface Instance {
   readonly Checks: readonly HealthCheck[];
 }
 
-/** DNS over UDP names so many at a time. */
+/** The number of records in a DNS response over UDP. */
 const dnsAnswers = 3;
-/** More instances than this are shown in full only where something is the matter. */
+/** The maximum number of instances listed. Failing instances are sorted first. */
 const shownMax = 200;
 
 const turned = new Turned();

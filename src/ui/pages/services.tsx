@@ -1,4 +1,4 @@
-/** All services of a datacenter: a sentence, the profile of its coast, and a list that holds ten thousand. */
+/** The page for all services of a datacenter, with a summary, a chart and a list that scales to 10,000 services. */
 import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { SummaryView } from '../../http/index.ts';
@@ -16,7 +16,7 @@ import type { ServiceLine } from '../data/service-row.ts';
 import { datacenter, go, query, to } from '../router.ts';
 import { Profile } from './cluster-chart.tsx';
 
-/** Below so many a profile tells nothing that the list does not. */
+/** The minimum number of services for the chart. With fewer, it adds nothing to the list. */
 const profileMin = 25;
 const rowPx = 37;
 const troubleRowPx = 57;
@@ -209,14 +209,14 @@ function withState(state: string): string {
   return next.toString();
 }
 
-/** Names of the services of a node, as far as they are known. */
+/** Returns the names of a node's services, or an empty set until they are loaded. */
 function useServicesOf(node: string | undefined): ReadonlySet<string> {
   const path = `/v1/catalog/node/${encodeURIComponent(node ?? '')}?dc=${encodeURIComponent(datacenter.value)}`;
   const { data } = useLive<{ readonly Services: Readonly<Record<string, NodeService>> } | null>(node && path);
   return useMemo(() => new Set(Object.values(data?.Services ?? {}).map(({ Service }) => Service)), [data]);
 }
 
-/** Words of the name, `tag:` and `node:`; all must fit. */
+/** Filters by name substrings and by `tag:` and `node:` terms. All terms must match. */
 function filtered(services: readonly ServiceLine[], filter: string, onNode: ReadonlySet<string>): ServiceLine[] {
   const terms = filter.toLowerCase().split(/\s+/).filter(Boolean);
   return services.filter(({ name, tags }) =>

@@ -1,4 +1,4 @@
-/** What happened on this host: an hour of each service as a lane, and the same in words, newest first. */
+/** The timeline page of this host, with a lane for the last hour of each service and a list of events, newest first. */
 import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { TimelineView } from '../../http/index.ts';
@@ -13,7 +13,7 @@ import { lanesOf } from '../data/timeline-lanes.ts';
 import { to } from '../router.ts';
 
 const hourMs = 3_600_000;
-/** Events listed; the agent keeps more. */
+/** The maximum number of events listed. The agent stores more. */
 const shownMax = 300;
 const lanesMax = 20;
 
@@ -38,7 +38,7 @@ function Timeline(props: {
   const recent = events.filter(({ at }) => at > from);
   const started = recent.filter(({ kind }) => kind === 'started').length;
   const ended = recent.filter(({ kind }) => kind === 'ended').length;
-  // Those of containers go without saying.
+  // Registrations of containers are not counted, because the container starts already are.
   const registered = recent.filter(({ kind, container }) => kind === 'registered' && container === '').length;
   const turned = new Set(recent.filter(({ to: state }) => state === 'critical').map(({ service }) => service)).size;
   const words = [

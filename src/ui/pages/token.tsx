@@ -1,4 +1,4 @@
-/** The token of this tab, and who it is. */
+/** The settings page for this tab's ACL token, which also shows the token's description and policies. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { setToken, token } from '../data/api.ts';
