@@ -1,19 +1,19 @@
-/** Of several datacenters: which answer, who leads them, and how old what they have of the primary is. Pure. */
+/** Builds the rows of the datacenter list, with reachability, leader and replication status. The functions are pure. */
 import type { DatacenterView } from '../http/index.ts';
 import { clockOf, some } from './format.ts';
 import type { State } from './health-states.ts';
 
 export interface DatacenterLine {
   readonly name: string;
-  /** `warning`: all is found, but something there is older than in the primary, or a server is ill. */
+  /** `warning` means that the datacenter is reachable, but replication is behind or a server is unhealthy. */
   readonly state: State;
-  /** `3 of 3`; "" where the servers may not be seen. */
+  /** The number of healthy servers, such as `3 of 3`, or "" if ACLs hide the servers. */
   readonly servers: string;
-  /** `host-1 leads`. */
+  /** The leader, such as `host-1 leads`. */
   readonly leader: string;
-  /** What it has of the primary, in words: `up to date with dc1`. */
+  /** The replication status, such as `up to date with dc1`. */
   readonly copy: string;
-  /** The error behind the trouble, as programs say it; "" without. */
+  /** The raw error message, or "" if there is none. */
   readonly why: string;
 }
 
@@ -40,7 +40,8 @@ function copyOf({ Primary, Copies }: DatacenterView, primary: string | undefined
   if (Copies === null) return 'not told by its servers';
   if (Copies.length === 0) return 'on its own';
   const behind = Copies.filter(({ Error }) => Error !== '');
-  // Servers of Consul tell of one thing alone, and know only how it was when they last heard news, or that there are none.
+  // Consul servers report only one kind of replicated data, and its status is only as recent as their last replication
+  // round.
   const [only] = Copies.length === 1 ? Copies : [];
   const subject = only === undefined ? '' : `${only.What} `;
   if (behind.length === 0) {
@@ -50,11 +51,11 @@ function copyOf({ Primary, Copies }: DatacenterView, primary: string | undefined
   }
   const what = behind.length === Copies.length && subject === '' ? 'all' : some(behind.map(({ What }) => What));
   const times = behind.map(({ LastSuccess }) => Date.parse(LastSuccess)).filter((ms) => ms > 0);
-  // Who was elected a moment ago does not know how old its copy is.
+  // A newly elected leader has no time of the last successful replication.
   return times.length < behind.length ? `${what} may be old` : `${what} as of ${clockOf(Math.min(...times), nowMs)}`;
 }
 
-/** What is the matter, in a sentence each; what it costs stands in it. */
+/** Summarizes the datacenters with one sentence for each kind of problem and its consequence. */
 export function datacentersInWords(all: readonly DatacenterView[]): string {
   const names = (which: (one: DatacenterView) => boolean): readonly string[] =>
     all.filter(which).map(({ Name }) => Name);

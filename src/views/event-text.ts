@@ -1,12 +1,12 @@
-/** What happened on this host, in words. */
+/** Formats a host's timeline events as text. */
 import type { TimelineEvent } from '../model/index.ts';
 
-/** What happened this long before a check turned may have to do with it, ms. */
+/** Events within this time before a check changed state may be related to the change, in ms. */
 const beforeMs = 60_000;
-/** Of the changes before, so many are named. */
+/** The maximum number of preceding events that are listed. */
 const beforeMax = 2;
 
-/** The event without who it happened to: `started from web:2.3`. */
+/** Describes the event without its subject, such as `started from web:2.3`. */
 export function happened(event: TimelineEvent): string {
   switch (event.kind) {
     case 'started':
@@ -28,11 +28,11 @@ export function happened(event: TimelineEvent): string {
 
 export interface Earlier {
   readonly event: TimelineEvent;
-  /** Before the check turned, s. */
+  /** The time between the event and the check's state change, in seconds. */
   readonly seconds: number;
 }
 
-/** Changes on this host shortly before a check of the service turned last, nearest first. */
+/** Returns the host's events shortly before the service's last state change, nearest first. */
 export function justBefore(serviceId: string, events: readonly TimelineEvent[]): readonly Earlier[] {
   const turn = events.findLast((event) => event.kind === 'turned' && event.serviceId === serviceId);
   if (turn === undefined) return [];

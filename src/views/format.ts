@@ -1,4 +1,4 @@
-/** Numbers, lists and ages as a person says them. */
+/** Formats numbers, lists and durations for display. */
 export function count(number: number, one: string, many = `${one}s`): string {
   return `${number.toLocaleString('en')} ${number === 1 ? one : many}`;
 }
@@ -10,7 +10,7 @@ const units = [
   [1_000, 's', 's'],
 ] as const;
 
-/** `36 s`, `4 min`, `2 h`, `6 days`. */
+/** Formats a duration as `36 s`, `4 min`, `2 h` or `6 days`. */
 export function span(ms: number): string {
   const whole = Math.max(0, ms);
   const [unitMs, one, many] = units.find(([size]) => whole >= size) ?? units[3];
@@ -18,7 +18,7 @@ export function span(ms: number): string {
   return `${number} ${number === 1 ? one : many}`;
 }
 
-/** `14:41:26`, with the day when it is another than now. */
+/** Formats a time as `14:41:26`, with the date if it is not today. */
 export function clockOf(ms: number, nowMs: number): string {
   const date = new Date(ms);
   const time = date.toLocaleTimeString('en-GB');
@@ -30,10 +30,13 @@ export function bytes(size: number): string {
   return size < 1024 ? `${size} B` : `${(size / 1024).toFixed(size < 10_240 ? 1 : 0)} kB`;
 }
 
-/** More names than these are only counted. */
+/** The maximum number of names in a list. The rest are only counted. */
 const namesMax = 3;
 
-/** `a`, `a and b`, `a, b, c and 3 more`. @param all how many there are, when `names` are only the first. */
+/**
+ * Formats a list as `a`, `a and b` or `a, b, c and 3 more`.
+ * @param all The total count, if `names` holds only the first few.
+ */
 export function some(names: readonly string[], all = names.length): string {
   if (all > namesMax) return `${names.slice(0, namesMax).join(', ')} and ${all - namesMax} more`;
   return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
@@ -41,7 +44,7 @@ export function some(names: readonly string[], all = names.length): string {
 
 export const capital = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1);
 
-/** `80` for `80/tcp`, "" where there is none. */
+/** Returns `80` for `80/tcp`, or "" for no port. */
 export function portText(port: string): string {
   return port.replace(/\/tcp.*$/, '').replace(/^0$/, '');
 }

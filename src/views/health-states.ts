@@ -1,7 +1,7 @@
-/** States that a service can be in, as a person sorts them: trouble first. */
+/** The display states of a service and their sort order, with problems first. */
 export type State = 'passing' | 'warning' | 'critical' | 'stopping' | 'none';
 
-/** Checks' word for a state of ours. */
+/** Converts a check status to a display state. */
 export function stateOf(status: string): State {
   return status === 'critical' || status === 'warning' ? status : 'passing';
 }

@@ -1,6 +1,7 @@
 /**
- * The coast of this host: a line for each port of a container that became a service or should have, and one for each
- * service that came over the API. Trouble first, then the newest. Pure: what the agent answers in, lines out.
+ * Builds the rows of the host view from the agent's responses. There is one row for each container port that is
+ * registered or unintentionally skipped, and one for each service without a container. Problems come first, then the
+ * newest rows. The functions are pure.
  */
 import type { HealthCheck, NodeService, TimelineEvent } from '../model/index.ts';
 import type { ContainerExplanation, ServiceExplanation, Skipped } from '../registrator/index.ts';
@@ -8,32 +9,32 @@ import { count, portText, some } from './format.ts';
 import { byTrouble, type State, stateOf, worstOf } from './health-states.ts';
 
 export interface HostLine {
-  /** Of the address of its page: container and port, or the service. */
+  /** Identifies the row in URLs, by container and port or by service ID. */
   readonly key: string;
   readonly container?: ContainerExplanation;
-  /** First line of its container. */
+  /** Whether this is the first row of its container. */
   readonly isFirst: boolean;
-  /** `80`; "" without. */
+  /** The port, such as `80`, or "" if there is none. */
   readonly port: string;
   readonly service?: ServiceExplanation;
-  /** Registered over the API or from a file. */
+  /** The service, if it was registered through the API or a configuration file. */
   readonly own?: NodeService;
   readonly skipped?: Skipped;
   readonly checks: readonly HealthCheck[];
   readonly state: State;
-  /** Wall time of the last turn, ms; undefined when it is not known. */
+  /** The wall-clock time of the last state change in ms, or undefined if it is unknown. */
   readonly since: number | undefined;
 }
 
 export interface HostView {
   readonly lines: readonly HostLine[];
-  /** Left out because somebody wants it so. */
+  /** The containers that are intentionally not registered. */
   readonly meant: readonly { readonly name: string; readonly reason: string }[];
-  /** Containers that do not run. */
+  /** The number of containers that are not running. */
   readonly ended: number;
 }
 
-/** The checks of each service by its ID; a host may have thousands. */
+/** Indexes checks by service ID, because a host may have thousands. */
 export function checksByService(checks: readonly HealthCheck[]): (serviceId: string) => readonly HealthCheck[] {
   const known = new Map<string, HealthCheck[]>();
   for (const check of checks) {
@@ -49,7 +50,7 @@ export function hostView(parts: {
   readonly services: readonly NodeService[];
   readonly checks: readonly HealthCheck[];
   readonly events: readonly TimelineEvent[];
-  /** That of services without one of their own; "" while it is not known. */
+  /** The fallback for services without an address, or "" while it is unknown. */
   readonly nodeAddress?: string;
 }): HostView {
   const { containers, services, events, nodeAddress = '' } = parts;
@@ -113,7 +114,7 @@ export function hostView(parts: {
       };
     });
   const groups = [...byContainer, ...alone].filter(({ own }) => own.length > 0);
-  // The ports of a container stay together, where its worst one belongs.
+  // The rows of a container stay together and are sorted by their worst state.
   const sorted = groups
     .map((group) => ({ ...group, worst: worstOf(group.own.map(({ state }) => state)) }))
     .sort((a, b) => byTrouble(a.worst, b.worst) || b.startedMs - a.startedMs);
@@ -121,7 +122,7 @@ export function hostView(parts: {
   return { lines, meant, ended };
 }
 
-/** What a check says, in a few words. */
+/** Returns a short summary of a check's output. */
 export function gist({ Output: output, Type: type }: Pick<HealthCheck, 'Output' | 'Type'>): string {
   const http = /^HTTP \w+ \S+: (\d{3} [^\n]*?)(?: Output:|\n|$)/.exec(output)?.[1];
   if (http !== undefined) return http;
@@ -137,7 +138,7 @@ export function countStates({
   return { critical: of('critical'), warning: of('warning'), none: of('none'), passing: of('passing') };
 }
 
-/** What is the matter on this host, in one sentence. */
+/** Summarizes the host's health in a sentence. */
 export function sentenceOf(view: HostView, isRegistering: boolean): string {
   const { critical, warning, none, passing } = countStates(view);
   if (critical + warning + none + passing === 0) {

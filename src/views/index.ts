@@ -1,4 +1,4 @@
-/** What the terminal shows as the page does: the same lines, words and snippets. */
+/** The row models, wording and snippets that the CLI and the web UI share. */
 export { type AskedAt, curlLine, digLine } from './query-snippets.ts';
 export { datacenterLines, datacentersInWords } from './datacenter-rows.ts';
 export { happened, justBefore } from './event-text.ts';

@@ -1,18 +1,21 @@
-/** Lines to copy that set something: for a compose file where the container comes from one, else for its command. */
+/**
+ * Builds snippets that apply a setting. They use Compose file syntax for Compose containers and `docker run` options
+ * for others.
+ */
 import type { ContainerExplanation, Setting } from '../registrator/index.ts';
 
-/** What YAML would take for something else than text, or not at all, is quoted. */
+/** Quotes a value unless YAML would parse it as a plain string. */
 function yaml(value: string): string {
   const isPlain = /^[A-Za-z/][\w./-]*$/.test(value) && !/^(?:true|false|yes|no|on|off|null|y|n)$/i.test(value);
   return isPlain ? value : JSON.stringify(value);
 }
 
-/** One word of a command line. */
+/** Quotes a value as one shell word. */
 export function shell(value: string): string {
   return /^[\w./:=,@%+-]+$/.test(value) ? value : `'${value.replaceAll("'", String.raw`'\''`)}'`;
 }
 
-/** `registrator.ip` and a value as the agent's configuration has them. */
+/** Formats a key such as `registrator.ip` and its value in the syntax of the agent's configuration. */
 function configuration(key: string, value: string): string {
   const isWord = /^(?:true|false|\d+)$/.test(value);
   const [block, name] = key.split('.');
@@ -37,7 +40,7 @@ export function snippetOf(setting: Setting, container: ContainerExplanation): st
   return `services:\n  ${yaml(container.compose.service)}:\n    ${line}`;
 }
 
-/** What to type when the file has changed. */
+/** Returns the command that applies a changed Compose file. */
 export function applyLine({ compose }: ContainerExplanation): string | undefined {
   return compose === undefined ? undefined : `docker compose up -d ${shell(compose.service)}`;
 }

@@ -1,29 +1,32 @@
-/** How to ask for a service from a shell, as lines to copy. Pure; the page and the terminal each know where they asked. */
+/**
+ * Builds `dig` and `curl` commands that query a service. The functions are pure, and the caller passes the agent's
+ * address.
+ */
 export interface AskedAt {
-  /** Of the agent, as it was reached. */
+  /** The host name by which the agent was reached. */
   readonly host: string;
-  /** 0 when DNS is off. */
+  /** The DNS port, or 0 if DNS is disabled. */
   readonly dnsPort: number;
-  /** Without a dot at the end: `consul`. */
+  /** The DNS domain without a trailing dot, such as `consul`. */
   readonly domain: string;
-  /** Of its HTTP API: `localhost:8500`, `https://agent:8501`. */
+  /** The address of the HTTP API, such as `localhost:8500` or `https://agent:8501`. */
   readonly http: string;
-  /** When it is another one than the agent's own. */
+  /** The datacenter, if it is not the agent's own. */
   readonly datacenter?: string;
 }
 
-/** Undefined when DNS is off or cannot say the name. */
+/** Returns undefined if DNS is disabled or the name is not a valid DNS label. */
 export function digLine(name: string, { host, dnsPort, domain, datacenter }: AskedAt): string | undefined {
   if (dnsPort === 0 || !/^[\w-]+$/.test(name)) return undefined;
   const place = datacenter === undefined ? '' : `.${datacenter}`;
   const port = dnsPort === 53 ? '' : ` -p ${dnsPort}`;
-  // A URL has an IPv6 address in brackets, dig without.
+  // A URL encloses an IPv6 address in brackets, but dig does not accept them.
   return `dig @${host.replace(/^\[|\]$/g, '')}${port} ${name}.service${place}.${domain} SRV`;
 }
 
 export function curlLine(name: string, { http, datacenter }: AskedAt): string {
   const place = datacenter === undefined ? '' : `&dc=${datacenter}`;
-  // The one character that a URL may hold and that would end the shell's text.
+  // `encodeURIComponent` leaves single quotes unescaped, and one would end the shell's quoted string.
   const path = encodeURIComponent(name).replaceAll("'", '%27');
   return `curl '${http}/v1/health/service/${path}?passing${place}'`;
 }
