@@ -1,4 +1,4 @@
-// The client over TLS: whom it trusts, what it shows, and how it words a refusal.
+// Tests the client over TLS: server verification, client certificates and error messages.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -44,30 +44,30 @@ async function ask(flags: ClientFlags, env: NodeJS.ProcessEnv = {}): Promise<str
 }
 
 describe('over TLS', () => {
-  test('a known authority and the expected name are trusted', async () => {
+  test('a certificate from a known CA with the expected name is trusted', async () => {
     expect(await ask({ caFile: file('authority'), tlsServerName: 'agent.test' })).toBe('nobody');
     expect(await ask({ httpAddr: address }, { CONSUL_HTTP_SSL: 'true', CONSUL_HTTP_SSL_VERIFY: 'false' })).toBe(
       'nobody',
     );
   });
 
-  test('an unknown authority is not', async () => {
+  test('a certificate from an unknown CA is rejected', async () => {
     await expect(ask({})).rejects.toThrow(`Get "https://${address}/": x509: certificate signed by unknown authority`);
   });
 
-  test('another name is not', async () => {
+  test('a certificate for another name is rejected', async () => {
     await expect(ask({ caFile: file('authority') })).rejects.toThrow(/^Get "https:.*": x509: .*127\.0\.0\.1/);
   });
 
   test.each([
     ['tlsv13 alert certificate required', 'certificate required'],
     ['tlsv1 alert unknown ca', 'unknown certificate authority'],
-  ])('what the other side says of us (%s) is told in the words of Go', (alert, expected) => {
+  ])("a TLS alert from the server (%s) is reported with Go's message", (alert, expected) => {
     const text = `80BCC23C:error:0A00045C:SSL routines:ssl3_read_bytes:${alert}:../deps/openssl/ssl/record.c:1590:`;
     expect(goNetError(new Error(text))).toBe(`remote error: tls: ${expected}`);
   });
 
-  test('a client certificate is shown', async () => {
+  test('the client certificate is presented', async () => {
     const env = { CONSUL_CACERT: file('authority'), CONSUL_CLIENT_CERT: file('certificate') };
     expect(await ask({ tlsServerName: 'agent.test', clientKey: file('key') }, env)).toBe('agent.test');
   });

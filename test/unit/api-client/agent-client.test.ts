@@ -1,4 +1,4 @@
-// The client against a fake agent on loopback: what it puts on the wire, and how it words what goes wrong.
+// Tests the client's requests and error messages against a fake agent on loopback.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type IncomingMessage, type RequestListener, type Server } from 'node:http';
 import { createServer as createTcpServer, type AddressInfo } from 'node:net';
@@ -37,7 +37,7 @@ function clientOf(httpAddr: string, flags: ClientFlags = {}, env: NodeJS.Process
   return client;
 }
 
-/** An agent that keeps what it was asked and always gives the same answer. */
+/** Starts a fake agent that records requests and passes them to `listener`. */
 async function fakeAgent(listener: RequestListener): Promise<{ address: string; seen: IncomingMessage[] }> {
   const seen: IncomingMessage[] = [];
   const address = await listen(
@@ -49,7 +49,7 @@ async function fakeAgent(listener: RequestListener): Promise<{ address: string; 
   return { address, seen };
 }
 
-describe('a request on the wire', () => {
+describe('a request', () => {
   test('carries the token, basic authentication, datacenter and namespace, and accepts gzip', async () => {
     const { address, seen } = await fakeAgent((_, response) => response.end('{}'));
     const client = clientOf(
@@ -66,7 +66,7 @@ describe('a request on the wire', () => {
     });
   });
 
-  test('has path and query escaped as Go escapes them, names sorted, flags without value', async () => {
+  test('has its path and query escaped as in Go, with sorted names and valueless flags', async () => {
     const { address, seen } = await fakeAgent((_, response) => response.end());
     await clientOf(address).request('PUT', "/v1/kv/a b/ü%(c):d,e;f=g@h$i&j+k'*?", {
       query: { recurse: true, near: undefined, stale: false, a: "x y'&z", 'node-meta': ['k:1', 'l:2'], cas: 5n },
@@ -76,7 +76,7 @@ describe('a request on the wire', () => {
     );
   });
 
-  test('sends its body with a length, and a length of 0 where a body is expected', async () => {
+  test('sends Content-Length, which is 0 for a PUT without a body', async () => {
     const bodies: string[] = [];
     const { address, seen } = await fakeAgent((request, response) => {
       request.setEncoding('utf8').on('data', (text: string) => bodies.push(text));
@@ -89,7 +89,7 @@ describe('a request on the wire', () => {
     expect(seen.map(({ headers }) => headers['content-length'])).toEqual(['6', '0']);
   });
 
-  test('goes over a unix socket', async () => {
+  test('can be sent over a Unix socket', async () => {
     const dir = mkdtempSync(join(tmpdir(), 'portolan-client-'));
     closers.push(() => rmSync(dir, { recursive: true }));
     const address = await listen(
@@ -100,8 +100,8 @@ describe('a request on the wire', () => {
   });
 });
 
-describe('an answer', () => {
-  test('is unpacked, and 64-bit integers keep all digits', async () => {
+describe('a response', () => {
+  test('is decompressed, and 64-bit integers keep full precision', async () => {
     const { address } = await fakeAgent((_, response) => {
       response.setHeader('Content-Encoding', 'gzip');
       response.end(gzipSync('[{"Flags":18446744073709551615}]'));
@@ -109,19 +109,19 @@ describe('an answer', () => {
     expect(await clientOf(address).json('GET', '/v1/kv/k')).toMatchObject([{ Flags: 18446744073709551615n }]);
   });
 
-  test('without a body is null as JSON', async () => {
+  test('with an empty body decodes to null', async () => {
     const { address } = await fakeAgent((_, response) => response.end());
     expect(await clientOf(address).json('PUT', '/v1/agent/reload')).toBeNull();
   });
 
-  test('that is not 2xx is an error with code and untrimmed text', async () => {
+  test('with a non-2xx status throws an error with the status and the untrimmed body', async () => {
     const { address } = await fakeAgent((_, response) => response.writeHead(500).end('1 error occurred:\n\n'));
     const failure = clientOf(address).json('GET', '/v1/catalog/nodes');
     await expect(failure).rejects.toThrow(new UnexpectedResponseError(500, '1 error occurred:\n\n'));
     await expect(failure).rejects.toThrow('Unexpected response code: 500 (1 error occurred:\n\n)');
   });
 
-  test('streams line by line, uncompressed', async () => {
+  test('is streamed without compression', async () => {
     const { address, seen } = await fakeAgent((_, response) => {
       response.write('one\n');
       response.end('two\n');
@@ -133,7 +133,7 @@ describe('an answer', () => {
     expect(seen[0]!.headers['accept-encoding']).toBeUndefined();
   });
 
-  test('as a stream that is refused gives the same error as any other', async () => {
+  test('with an error status throws the same error for a stream as for a normal request', async () => {
     const { address } = await fakeAgent((_, response) =>
       response.writeHead(400).end('Bad request: Unknown log level: x'),
     );
@@ -143,8 +143,8 @@ describe('an answer', () => {
   });
 });
 
-describe('no answer', () => {
-  /** A port of loopback on which nobody listens. */
+describe('a connection failure', () => {
+  /** Returns a loopback port without a listener. */
   async function closedPort(): Promise<number> {
     const server = createTcpServer();
     await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve));
@@ -153,7 +153,7 @@ describe('no answer', () => {
     return port;
   }
 
-  test('is worded as Go words it: connection refused', async () => {
+  test("reports a refused connection with Go's message", async () => {
     const port = await closedPort();
     const failure = clientOf(`127.0.0.1:${port}`).request('GET', '/v1/kv/a', { query: { dc: 'x' } });
     await expect(failure).rejects.toThrow(
@@ -163,20 +163,20 @@ describe('no answer', () => {
     );
   });
 
-  test('missing unix socket', async () => {
+  test('reports a missing Unix socket', async () => {
     await expect(clientOf('unix://./nosock').request('PUT', '/v1/agent/leave')).rejects.toThrow(
       'Put "http://.%2Fnosock/v1/agent/leave": dial unix ./nosock: connect: no such file or directory',
     );
   });
 
-  test('HTTP where HTTPS was expected', async () => {
+  test('reports an HTTP response to an HTTPS request', async () => {
     const { address } = await fakeAgent((_, response) => response.end());
     await expect(clientOf(`https://${address}`).request('GET', '/v1/agent/self')).rejects.toThrow(
       `Get "https://${address}/v1/agent/self": http: server gave HTTP response to HTTPS client`,
     );
   });
 
-  test('a peer that hangs up is EOF, before and inside a body', async () => {
+  test('reports a closed connection as an error, both before and during the body', async () => {
     const { address } = await fakeAgent((request, response) => {
       if (request.url === '/half') response.writeHead(200, { 'Content-Length': 10 }).write('abc');
       setImmediate(() => request.socket.destroy());
@@ -185,7 +185,7 @@ describe('no answer', () => {
     await expect(clientOf(address).request('GET', '/half')).rejects.toThrow(AgentConnectionError);
   });
 
-  test('a truncated compressed answer is an error, not a hang', async () => {
+  test('reports a truncated gzip response instead of hanging', async () => {
     const { address } = await fakeAgent((request, response) => {
       response.writeHead(200, { 'Content-Encoding': 'gzip' }).write(gzipSync('x'.repeat(1000)).subarray(0, 15));
       setImmediate(() => request.socket.destroy());
@@ -193,7 +193,7 @@ describe('no answer', () => {
     await expect(clientOf(address).request('GET', '/')).rejects.toThrow(AgentConnectionError);
   });
 
-  test('ends at the time limit, except for blocking queries', async () => {
+  test('reports a timeout, which does not apply to blocking queries', async () => {
     const clock = new VirtualClock();
     let asked = (): void => undefined;
     const { address } = await fakeAgent(() => asked());

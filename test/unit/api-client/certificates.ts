@@ -1,5 +1,5 @@
-// Certificates of a made-up authority for tests on loopback: the server's is for the name agent.test, good for a
-// hundred years. The keys protect nothing.
+// Test certificates from a dummy CA for use on loopback. The server certificate is for agent.test and is valid for 100
+// years. The keys are not secret.
 
 export const authority = `-----BEGIN CERTIFICATE-----
 MIIBmzCCAUGgAwIBAgIUVv++kiSpXZdTpmkRiil66I5tbvwwCgYIKoZIzj0EAwIw

@@ -1,4 +1,4 @@
-// Which of flag, environment and default counts.
+// Tests the precedence of flags, environment variables and defaults.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,29 +15,54 @@ beforeAll(() => {
 afterAll(() => rmSync(dir, { recursive: true }));
 
 const cases: readonly [string, NodeJS.ProcessEnv, ClientFlags, Partial<ClientOptions>][] = [
-  ['nothing given', {}, {}, { scheme: 'http', address: '127.0.0.1:8500', unix: false, token: '' }],
   [
-    'the environment',
+    'the defaults apply when nothing is set',
+    {},
+    {},
+    { scheme: 'http', address: '127.0.0.1:8500', unix: false, token: '' },
+  ],
+  [
+    'environment variables override the defaults',
     { CONSUL_HTTP_ADDR: '10.0.0.1:1', CONSUL_HTTP_TOKEN: 't' },
     {},
     { address: '10.0.0.1:1', token: 't' },
   ],
-  ['a flag beats the environment', { CONSUL_HTTP_ADDR: 'a:1' }, { httpAddr: 'b:2' }, { address: 'b:2' }],
-  ['our own name beats the other', { CONSUL_HTTP_ADDR: 'a:1', PORTOLAN_HTTP_ADDR: 'b:2' }, {}, { address: 'b:2' }],
-  ['an empty variable is none', { CONSUL_HTTP_ADDR: 'a:1', PORTOLAN_HTTP_ADDR: '' }, {}, { address: 'a:1' }],
-  ['https in the address', {}, { httpAddr: 'https://h:1/' }, { scheme: 'https', address: 'h:1' }],
-  ['http in the address does not undo SSL', { CONSUL_HTTP_SSL: '1' }, { httpAddr: 'http://h:1' }, { scheme: 'https' }],
-  ['a unix socket', {}, { httpAddr: 'unix:///run/p.sock' }, { unix: true, address: '/run/p.sock' }],
-  ['namespace and datacenter', { CONSUL_NAMESPACE: 'n' }, { datacenter: 'd' }, { namespace: 'n', datacenter: 'd' }],
-  ['basic authentication', { CONSUL_HTTP_AUTH: 'u:p' }, {}, { auth: 'u:p' }],
+  ['a flag overrides the environment', { CONSUL_HTTP_ADDR: 'a:1' }, { httpAddr: 'b:2' }, { address: 'b:2' }],
+  [
+    'a PORTOLAN_ variable overrides the CONSUL_ variable',
+    { CONSUL_HTTP_ADDR: 'a:1', PORTOLAN_HTTP_ADDR: 'b:2' },
+    {},
+    { address: 'b:2' },
+  ],
+  ['an empty variable counts as unset', { CONSUL_HTTP_ADDR: 'a:1', PORTOLAN_HTTP_ADDR: '' }, {}, { address: 'a:1' }],
+  ['an https:// address enables TLS', {}, { httpAddr: 'https://h:1/' }, { scheme: 'https', address: 'h:1' }],
+  [
+    'an http:// address does not override HTTP_SSL',
+    { CONSUL_HTTP_SSL: '1' },
+    { httpAddr: 'http://h:1' },
+    { scheme: 'https' },
+  ],
+  [
+    'a unix:// address selects a socket',
+    {},
+    { httpAddr: 'unix:///run/p.sock' },
+    { unix: true, address: '/run/p.sock' },
+  ],
+  [
+    'the namespace and datacenter are read',
+    { CONSUL_NAMESPACE: 'n' },
+    { datacenter: 'd' },
+    { namespace: 'n', datacenter: 'd' },
+  ],
+  ['basic authentication is read', { CONSUL_HTTP_AUTH: 'u:p' }, {}, { auth: 'u:p' }],
 ];
 
-describe('client options from', () => {
+describe('client options', () => {
   test.each(cases)('%s', (_, env, flags, expected) => {
     expect(resolveClientOptions(env, flags)).toMatchObject(expected);
   });
 
-  test('a token file: it beats every token, unless it is empty', () => {
+  test('a token file overrides every other token unless it is empty', () => {
     const token = (env: NodeJS.ProcessEnv, flags: ClientFlags): string => resolveClientOptions(env, flags).token;
     expect(token({}, { token: 'flag', tokenFile: join(dir, 'token') })).toBe('from-file');
     expect(token({ CONSUL_HTTP_TOKEN_FILE: join(dir, 'token') }, { token: 'flag' })).toBe('from-file');
@@ -47,7 +72,7 @@ describe('client options from', () => {
     );
   });
 
-  test('certificates of a file or of a folder', () => {
+  test('certificates are read from files or a folder', () => {
     const pem = join(dir, 'pem');
     expect(
       resolveClientOptions({ CONSUL_HTTP_SSL_VERIFY: 'false' }, { caFile: pem, clientCert: pem, clientKey: pem }).tls,
@@ -59,7 +84,7 @@ describe('client options from', () => {
   test.each([
     ['Unknown protocol scheme: ftp', {}, { httpAddr: 'ftp://x' }],
     ['CONSUL_HTTP_SSL: "maybe" is not a boolean', { CONSUL_HTTP_SSL: 'maybe' }, {}],
-  ] as const)('refuses: %s', (message, env, flags) => {
+  ] as const)('rejects: %s', (message, env, flags) => {
     expect(() => resolveClientOptions(env, flags)).toThrow(message);
   });
 });

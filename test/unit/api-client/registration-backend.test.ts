@@ -1,5 +1,5 @@
-// The registrator's backend over HTTP against a small fake agent: requests as registrator makes them,
-// answers as a Consul 1.8 agent gives them, and what becomes of refusals and lost connections.
+// Tests the registrator's HTTP backend against a fake agent that responds like Consul 1.8. It covers the request
+// format, error responses and lost connections.
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -44,7 +44,7 @@ afterEach(() => {
 });
 
 describe('the registrator backend over HTTP', () => {
-  test('list joins services and their checks; maintenance is no check of ours', async () => {
+  test('list joins services with their checks and ignores maintenance checks', async () => {
     const services = {
       'h:w:80': { ID: 'h:w:80', Service: 'web', Tags: ['a'], Meta: { k: 'v' }, Port: 8080, Address: '10.0.0.1' },
       bare: { ID: 'bare', Service: 'bare', Tags: null, Meta: null, Port: 0, Address: '' },
@@ -75,7 +75,7 @@ describe('the registrator backend over HTTP', () => {
     expect(held.get('bare')).toMatchObject({ tags: [], meta: {} });
   });
 
-  test('register replaces the checks and writes durations as Go does', async () => {
+  test('register replaces existing checks and sends Go duration strings', async () => {
     await backend.register({
       id: 'x',
       name: 'web',
@@ -91,7 +91,7 @@ describe('the registrator backend over HTTP', () => {
     });
   });
 
-  test('the other requests', async () => {
+  test('deregister and setCheckStatus call the right endpoints', async () => {
     await backend.deregister('h:w/x:80');
     await backend.setCheckStatus('service:x:health', 'passing', 'all good');
     expect(seen.map(({ method, url }) => `${method} ${url}`)).toEqual([
@@ -101,7 +101,7 @@ describe('the registrator backend over HTTP', () => {
     expect(JSON.parse(seen[1]!.body)).toEqual({ Status: 'passing', Output: 'all good' });
   });
 
-  test('a refusal carries its status and the text of the agent', async () => {
+  test("a rejection carries the status and the agent's message", async () => {
     answer = () => ({ status: 500, body: 'Scripts are disabled on this agent from remote calls' });
     await expect(backend.register({ name: 'x' })).rejects.toMatchObject({
       statusCode: 500,
@@ -110,12 +110,12 @@ describe('the registrator backend over HTTP', () => {
     expect(seen).toHaveLength(1);
   });
 
-  test("a proxy's 502 is no refusal: the agent is away", async () => {
+  test('a 502 from a proxy is treated as an unreachable agent, not as a rejection', async () => {
     answer = () => ({ status: 502, body: 'bad gateway' });
     await expect(backend.deregister('x')).rejects.not.toHaveProperty('statusCode');
   });
 
-  test('a request that dies with its connection is sent once more', async () => {
+  test('a request is retried once after a connection reset', async () => {
     let calls = 0;
     answer = () => ({ hangUp: ++calls === 1 });
     await backend.deregister('x');
@@ -125,7 +125,7 @@ describe('the registrator backend over HTTP', () => {
     expect(seen).toHaveLength(4);
   });
 
-  test('an abort ends a request', async () => {
+  test('an aborted request is not retried', async () => {
     const controller = new AbortController();
     answer = () => {
       controller.abort();

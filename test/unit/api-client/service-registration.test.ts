@@ -1,10 +1,10 @@
-// The body that registers a service with a foreign agent.
+// Tests the request body that registers a service with an external agent.
 import { describe, expect, test } from 'vitest';
 import { serviceRegistrationBody } from '../../../src/api-client/index.ts';
 import type { ServiceDefinition } from '../../../src/model/index.ts';
 
 describe('a registration body', () => {
-  test('has wire names, durations as text, and nothing that was not given', () => {
+  test('uses wire field names and duration strings, and omits unset fields', () => {
     const definition: ServiceDefinition = {
       id: 'web-1',
       name: 'web',
@@ -39,7 +39,7 @@ describe('a registration body', () => {
     });
   });
 
-  test('of the least definition is the name', () => {
+  test('contains only the name for a minimal definition', () => {
     expect(serviceRegistrationBody({ name: 'x' })).toBe('{"Name":"x"}');
   });
 });

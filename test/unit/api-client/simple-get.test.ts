@@ -1,4 +1,5 @@
-// A lone GET gives what Node's HTTP client would give, for plain answers without loading it, for all others by it.
+// Checks that a simple GET returns the same result as the Node.js HTTP client. Plain responses are read without that
+// client, and all others fall back to it.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -12,7 +13,10 @@ afterEach(() => {
   for (const close of closers.splice(0)) close();
 });
 
-/** A server that writes `answer` once a request is there and hangs up. */
+/**
+ * Starts a server that replies to each request with the given text and closes the connection. With null it never
+ * replies.
+ */
 async function server(answer: string | null, where: string | number = 0): Promise<{ server: Server; asked: string[] }> {
   const asked: string[] = [];
   const made = createServer((socket) => {
@@ -45,7 +49,7 @@ const addressOf = ({ server }: { server: Server }): string => {
   return typeof address === 'string' ? `unix://${address}` : `127.0.0.1:${address!.port}`;
 };
 
-test('asks once, in a single piece, with the token and what belongs to the query', async () => {
+test('sends one HTTP/1.0 request with the token and the query', async () => {
   const agent = await server('HTTP/1.1 404 Not Found\r\nX-Consul-Index: 7\r\nContent-Length: 2\r\n\r\n[]');
   const answer = await clientOf(addressOf(agent), 't-1').request('GET', '/v1/kv/a b', {
     query: { recurse: true },
@@ -57,7 +61,7 @@ test('asks once, in a single piece, with the token and what belongs to the query
   ]);
 });
 
-test('reaches an agent by its socket in the file system', async () => {
+test('connects to an agent over a Unix socket', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'lone-get-'));
   closers.push(() => rmSync(folder, { recursive: true }));
   const agent = await server('HTTP/1.0 200 OK\r\nContent-Length: 1\r\n\r\n1', join(folder, 'socket'));
@@ -65,15 +69,15 @@ test('reaches an agent by its socket in the file system', async () => {
   expect(agent.asked).toHaveLength(1);
 });
 
-test('takes an answer that ends with its connection', async () => {
+test('accepts a response that is delimited by the end of the connection', async () => {
   const agent = await server('HTTP/1.0 200 OK\r\n\r\n[1]');
   expect(await clientOf(addressOf(agent)).json('GET', '/', { isLone: true })).toEqual([1]);
   expect(agent.asked).toHaveLength(1);
 });
 
 test.each([
-  { bytes: 300_000, asked: 1, how: 'in many pieces' },
-  { bytes: 2_000_000, asked: 2, how: 'by the HTTP client, as it is too long' },
+  { bytes: 300_000, asked: 1, how: 'across several chunks' },
+  { bytes: 2_000_000, asked: 2, how: 'with the HTTP client because the response is too large' },
 ])('reads $bytes bytes $how', async ({ bytes, asked }) => {
   const body = Array.from({ length: bytes / 10 }, (_, at) => String(at).padStart(10)).join('');
   const agent = await server(`HTTP/1.0 200 OK\r\n\r\n${body}`);
@@ -82,35 +86,35 @@ test.each([
   expect(agent.asked).toHaveLength(asked);
 });
 
-test('words a refused connection as ever', async () => {
+test('reports a refused connection with the usual message', async () => {
   const agent = await server(null);
   const address = addressOf(agent);
   await new Promise((resolve) => agent.server.close(resolve));
   await expect(clientOf(address).request('GET', '/', { isLone: true })).rejects.toThrow('connection refused');
 });
 
-test('leaves an answer in chunks to the HTTP client', async () => {
+test('falls back to the HTTP client for a chunked response', async () => {
   const agent = await server('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\n[1]\r\n0\r\n\r\n');
   expect(await clientOf(addressOf(agent)).json('GET', '/', { isLone: true })).toEqual([1]);
   expect(agent.asked.map((text) => text.split('\r\n', 1)[0])).toEqual(['GET / HTTP/1.0', 'GET / HTTP/1.1']);
 });
 
 test.each([
-  ['is cut short', 'HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n[1]', /: EOF$/],
-  ['is no HTTP', 'SSH-2.0-OpenSSH_9.2\r\n', /malformed HTTP response$/],
-])('words the fault as ever when the answer %s', async (_, answer, text) => {
+  ['is truncated', 'HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n[1]', /: EOF$/],
+  ['is not HTTP', 'SSH-2.0-OpenSSH_9.2\r\n', /malformed HTTP response$/],
+])('reports the usual error when the response %s', async (_, answer, text) => {
   const agent = await server(answer);
   await expect(clientOf(addressOf(agent)).request('GET', '/', { isLone: true })).rejects.toThrow(text);
 });
 
-test('waits no longer than it may for a silent agent', async () => {
+test('times out when the agent does not respond', async () => {
   const agent = await server(null);
   await expect(clientOf(addressOf(agent)).request('GET', '/', { isLone: true, timeoutMs: 50 })).rejects.toThrow(
     'context deadline exceeded',
   );
 });
 
-test('sends no header that a token has made', async () => {
+test('does not allow header injection through the token', async () => {
   const agent = await server('HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n');
   const client = clientOf(addressOf(agent), 'a\r\nX-Other: b');
   await expect(client.request('GET', '/', { isLone: true })).rejects.toThrow();
