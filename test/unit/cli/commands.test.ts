@@ -1,5 +1,5 @@
-// Each command against a fake agent: what it asks for, what it prints, how it ends. The expected texts are those of
-// the recorded command lines (test/fixtures/golden/cli).
+// Tests the requests, output and exit code of each command against a fake agent. The expected output comes from the
+// recorded commands in test/fixtures/golden/cli.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ async function agentWith(answers: Readonly<Record<string, Answer>>): Promise<Fak
   return agent;
 }
 
-/** Runs a recorded command line and compares everything. */
+/** Runs a recorded command and compares its stdout, stderr and exit code. */
 async function expectAsRecorded(name: string, answers: Readonly<Record<string, Answer>>): Promise<FakeAgent> {
   const agent = await agentWith(answers);
   const { argv, stdin, stdout, stderr, exit } = readCapture(name);
@@ -32,7 +32,7 @@ async function expectAsRecorded(name: string, answers: Readonly<Record<string, A
   return agent;
 }
 
-/** The same, where what was asked does not matter. */
+/** Like `expectAsRecorded`, for tests that do not inspect the requests. */
 const recordedAs = async (name: string, answers: Readonly<Record<string, Answer>>): Promise<void> => {
   await expectAsRecorded(name, answers);
 };
@@ -89,7 +89,7 @@ describe('members', () => {
     expect(agent.asked[0]!.url).toBe('/v1/agent/members?segment=_all&wan=1');
   });
 
-  test('of the WAN pool, with the state of each datacenter where it is asked for', async () => {
+  test('-wan -detailed adds the status of each datacenter', async () => {
     const view = { Primary: false, Leader: 'b', Servers: 1, Healthy: 1, Error: '' };
     const copy = { What: 'roles', LastSuccess: '', Error: 'main does not answer' };
     const views = [
@@ -111,16 +111,16 @@ describe('members', () => {
     ]);
     const json = JSON.parse((await agent.run(['members', '-wan', '-detailed', '-format=json'])).stdout) as object[];
     expect(json).toMatchObject([{ Datacenter: views[1] }, { Datacenter: views[0] }, { Name: 's.new' }]);
-    // Nobody is asked for scripts that want what Consul gives, and real agents cannot tell.
+    // Without -detailed the output matches Consul's, and a Consul agent cannot report the status.
     expect((await agent.run(['members', '-wan'])).stdout).not.toContain('main does');
     const real = await agentWith({ ...answers, 'GET /v1/internal/ui/datacenters': { status: 404, text: '' } });
     expect((await real.run(['members', '-wan', '-detailed'])).stdout).toMatch(/^Node +Address +Status +Tags\n/);
   });
 
-  test('members-wan-on-client: nothing to show is exit code 2', () =>
+  test('members-wan-on-client: an empty list exits with code 2', () =>
     recordedAs('members-wan-on-client', { 'GET /v1/agent/members': { json: null } }));
 
-  test('a member of an unknown role, and one without build', async () => {
+  test('prints members with an unknown role or without a build tag', async () => {
     const agent = await agentWith({
       'GET /v1/agent/members': {
         json: [
@@ -136,7 +136,7 @@ describe('members', () => {
     ]);
   });
 
-  test('as JSON, whatever the form of the flag', async () => {
+  test('prints JSON for both spellings of the format flag', async () => {
     const agent = await agentWith({ 'GET /v1/agent/members': pool() });
     for (const flags of [['-format=json'], ['--format', 'json']]) {
       const { stdout, exit } = await agent.run(['members', ...flags]);
@@ -151,19 +151,19 @@ describe('members', () => {
     }
   });
 
-  test('tells a person why there is none, and a script nothing', async () => {
+  test('explains an empty list on a terminal but prints nothing in a script', async () => {
     const agent = await agentWith({ 'GET /v1/agent/members': { json: [] } });
     expect(await agent.run(['members'])).toMatchObject({ exit: 2, stdout: '', stderr: '' });
     expect((await agent.run(['members'], { isTTY: true })).stderr).toContain('it needs node:read');
   });
 
-  test('has colours on a terminal only, and not with NO_COLOR', async () => {
+  test('uses colours only on a terminal and not with NO_COLOR', async () => {
     const agent = await agentWith({ 'GET /v1/agent/members': pool(4) });
     const colored = await agent.run(['members'], { isTTY: true });
     expect(colored.stdout).toContain('\u001b[31mfailed\u001b[0m');
     const plain = await agent.run(['members'], { isTTY: true, env: { NO_COLOR: '1' } });
     expect(plain.stdout).toBe(readCapture('members-failed').stdout.text);
-    // Colours take no columns.
+    // Colour codes do not affect the column widths.
     // oxlint-disable-next-line no-control-regex
     expect(colored.stdout.replaceAll(/\u001b\[\d+m/g, '')).toBe(plain.stdout);
   });
@@ -238,7 +238,7 @@ describe('kv get', () => {
     expect(agent.asked[0]!.url).toBe(`/v1/kv/${key}${query === '?' ? '' : query}`);
   });
 
-  test('prints the bytes of the value as they are, and 64-bit flags with all digits', async () => {
+  test('preserves binary values and prints 64-bit flags in full precision', async () => {
     const bytes = Buffer.from([0xff, 0x00, 0xfe]);
     const agent = await agentWith({
       'GET /v1/kv/k': (_, response) =>
@@ -286,7 +286,7 @@ describe('kv put and delete', () => {
     expect(agent.asked[0]).toMatchObject({ url: route.split(' ')[1]! + query, body });
   });
 
-  test('flags and indexes use all 64 bits; what does not fit is refused as Go refuses it', async () => {
+  test("flags use all 64 bits, and out-of-range values are rejected with Go's message", async () => {
     const agent = await agentWith({ 'PUT /v1/kv/k': written });
     await agent.run(['kv', 'put', '-flags=18446744073709551615', 'k', 'v']);
     expect(agent.asked[0]!.url).toBe('/v1/kv/k?flags=18446744073709551615');
@@ -300,7 +300,7 @@ describe('kv put and delete', () => {
     }
   });
 
-  test('a value from a file', async () => {
+  test('the value can be read from a file', async () => {
     const dir = mkdtempSync(join(tmpdir(), 'portolan-kv-'));
     writeFileSync(join(dir, 'v'), 'from a file\n');
     const agent = await agentWith({ 'PUT /v1/kv/k': written });
@@ -319,7 +319,7 @@ describe('kv put and delete', () => {
 });
 
 describe('kv export and import', () => {
-  test('export prints what import reads, 64-bit flags included', async () => {
+  test('import reads the output of export, including 64-bit flags', async () => {
     const agent = await agentWith({
       'GET /v1/kv/': (_, response) =>
         response.end('[{"Key":"a<b","Flags":18446744073709551615,"Value":"MQ=="},{"Key":"e","Flags":0,"Value":null}]'),
@@ -373,7 +373,7 @@ describe('kv export and import', () => {
     ['[{"key":1}]', 'Cannot unmarshal data: "key" of entry 1 must be a string'],
     ['[{"flags":-1}]', 'Cannot unmarshal data: "flags" of entry 1 must be a whole number from 0 to 2^64-1'],
     ['[{"key":"k","value":"YQ"}]', 'Error base 64 decoding value for key k: illegal base64 data at input byte 0'],
-  ])('import refuses %j', async (data, message) => {
+  ])('import rejects %j', async (data, message) => {
     expect(await run(['kv', 'import', data])).toEqual({ exit: 1, stdout: '', stderr: `${message}\n` });
   });
 });
@@ -443,7 +443,7 @@ describe('catalog', () => {
     expect(JSON.parse((await agent.run(['catalog', 'datacenters', '-format=json'])).stdout)).toEqual(['dc1']);
   });
 
-  test.each(['datacenters', 'nodes', 'services'])('catalog %s takes no operands', async (name) => {
+  test.each(['datacenters', 'nodes', 'services'])('catalog %s takes no arguments', async (name) => {
     expect((await run(['catalog', name, 'x'])).stderr).toBe('Too many arguments (expected 0, got 1)\n');
   });
 });
@@ -484,7 +484,7 @@ describe('membership commands', () => {
     }),
   );
 
-  test('force-leave, with and without -prune, of an unknown node', async () => {
+  test('force-leave works with and without -prune and fails for an unknown node', async () => {
     await expectAsRecorded('force-leave', { 'PUT /v1/agent/force-leave/cli-2': ok });
     const agent = await expectAsRecorded('force-leave-prune', { 'PUT /v1/agent/force-leave/cli-2': ok });
     expect(agent.asked[0]!.url).toBe('/v1/agent/force-leave/cli-2?prune=1');
@@ -499,7 +499,7 @@ describe('membership commands', () => {
     expect(agent.asked).toHaveLength(1);
   });
 
-  test('a reload that fails says why', async () => {
+  test('a failed reload prints the reason', async () => {
     const agent = await agentWith({ 'PUT /v1/agent/reload': { status: 500, text: 'invalid config key frob' } });
     expect(await agent.run(['reload'])).toEqual({
       exit: 1,
@@ -547,7 +547,7 @@ describe('maint', () => {
 });
 
 describe('monitor', () => {
-  test('prints lines as they come and ends with 0 when interrupted', async () => {
+  test('prints lines as they arrive and exits with code 0 when interrupted', async () => {
     const agent = await agentWith({
       'GET /v1/agent/monitor': (_, response) => {
         response.writeHead(200).write('one\ntwo\n');
@@ -562,7 +562,7 @@ describe('monitor', () => {
     expect(agent.asked[0]!.url).toBe('/v1/agent/monitor?loglevel=debug');
   });
 
-  test('ends with 1 when the agent goes away', async () => {
+  test('exits with code 1 when the agent ends the stream', async () => {
     const agent = await agentWith({ 'GET /v1/agent/monitor': (_, response) => response.end('one\n') });
     expect(await agent.run(['monitor'])).toEqual({
       exit: 1,
@@ -592,10 +592,13 @@ describe('health', () => {
       '',
       'Error querying agent: Unexpected response code: 500 (No known Consul servers)\n',
     ],
-  ] satisfies [Answer, number, string, string][])('%j is exit code %i', async (answer, exit, stdout, stderr) => {
-    const agent = await agentWith({ 'GET /v1/status/leader': answer });
-    expect(await agent.run(['health', '-leader'])).toEqual({ exit, stdout, stderr });
-  });
+  ] satisfies [Answer, number, string, string][])(
+    'with -leader, the response %j gives exit code %i',
+    async (answer, exit, stdout, stderr) => {
+      const agent = await agentWith({ 'GET /v1/status/leader': answer });
+      expect(await agent.run(['health', '-leader'])).toEqual({ exit, stdout, stderr });
+    },
+  );
 
   test.each([
     [{ status: 200, text: 'Consul Agent' }, 0],
@@ -603,7 +606,7 @@ describe('health', () => {
     [{ status: 404, text: '' }, 0],
     [{ status: 500, text: 'internal error' }, 1],
   ] satisfies [Answer, number][])(
-    'of the agent alone is asked for without servers: %j is exit code %i',
+    'without -leader, only the agent is queried and the response %j gives exit code %i',
     async (answer, exit) => {
       const agent = await agentWith({ 'GET /': answer });
       expect(await agent.run(['health'])).toMatchObject({ exit, stdout: exit === 0 ? 'The agent answers\n' : '' });
@@ -615,7 +618,7 @@ describe('health', () => {
 describe('services', () => {
   const ok = { 'PUT /v1/agent/service/register': { status: 200, text: '' } };
 
-  test('register says when a file has none', async () => {
+  test('register warns when a file defines no service', async () => {
     const dir = mkdtempSync(join(tmpdir(), 'portolan-services-'));
     const file = join(dir, 'empty.json');
     writeFileSync(file, '');
@@ -625,7 +628,7 @@ describe('services', () => {
     expect(outcome).toEqual({ exit: 0, stdout: '', stderr: `Nothing to register: ${file} has no service\n` });
   });
 
-  test('register sends what the flags say', async () => {
+  test('register sends the service that the flags describe', async () => {
     const agent = await expectAsRecorded('services-register-flags', ok);
     expect(JSON.parse(agent.asked[0]!.body)).toEqual({
       Name: 'cache',
@@ -647,7 +650,7 @@ describe('services', () => {
     expect(JSON.parse(agent.asked[0]!.body)).toMatchObject({ TaggedAddresses: { wan: expected } });
   });
 
-  test('a tagged address that is none is refused', async () => {
+  test('an invalid tagged address is rejected', async () => {
     const { exit, stderr } = await run(['services', 'register', '-name=x', '-tagged-address=wan=a:b:c']);
     expect({ exit, stderr }).toEqual({
       exit: 1,
@@ -655,7 +658,7 @@ describe('services', () => {
     });
   });
 
-  test('a definition with checks arrives whole, and is removed by its ID', async () => {
+  test('a definition file is registered with its checks and deregistered by ID', async () => {
     const dir = mkdtempSync(join(tmpdir(), 'portolan-services-'));
     const file = join(dir, 'web.hcl');
     writeFileSync(file, 'service { id = "web-1" name = "web" check { http = "http://x/" interval = "10s" } }');

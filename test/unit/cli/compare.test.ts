@@ -1,5 +1,5 @@
-// `portolan compare` against a fake engine and a fake agent on loopback: what it prints, its exit codes, that it only
-// reads, and that -watch tells a difference once.
+// Tests `portolan compare` against a fake engine and a fake agent on loopback. It checks the output and exit codes,
+// that the command only reads, and that -watch reports each difference once.
 import { afterEach, expect, test } from 'vitest';
 import { startFakeEngine } from './fake-engine.ts';
 import { type FakeAgent, fakeAgent, run } from './in-process.ts';
@@ -19,7 +19,7 @@ async function engine(): Promise<{ DOCKER_HOST: string }> {
   return { DOCKER_HOST: host };
 }
 
-/** @param services are read at each request. */
+/** @param services Read on each request, so that a test can change them. */
 async function agentWith(services: readonly unknown[]): Promise<FakeAgent> {
   const agent = await fakeAgent({
     'GET /v1/agent/services': (_, response) =>
@@ -30,7 +30,7 @@ async function agentWith(services: readonly unknown[]): Promise<FakeAgent> {
   return agent;
 }
 
-test('nothing to tell apart: exit code 0, others are named, and nothing is written', async () => {
+test('without differences, it exits with code 0, lists unrelated services and writes nothing', async () => {
   const agent = await agentWith([shop, postgres]);
   const { exit, stdout, stderr } = await agent.run(['compare', ...flags], { env: await engine() });
   expect({ exit, stderr }).toEqual({ exit: 0, stderr: '' });
@@ -41,7 +41,7 @@ test('nothing to tell apart: exit code 0, others are named, and nothing is writt
   expect(new Set(agent.asked.map(({ method }) => method))).toEqual(new Set(['GET']));
 });
 
-test('a difference: exit code 1, with cause and setting; with that flag it is gone', async () => {
+test('a difference exits with code 1 and shows its cause and a flag that removes it', async () => {
   const agent = await agentWith([{ ...shop, Address: '10.9.9.9' }]);
   const env = await engine();
   const { exit, stdout } = await agent.run(['compare', ...flags], { env });
@@ -53,7 +53,7 @@ test('a difference: exit code 1, with cause and setting; with that flag it is go
   expect((await agent.run(['compare', ...flags, '-ip=10.9.9.9'], { env })).exit).toBe(0);
 });
 
-test('as JSON, and in colour only where colour is wanted', async () => {
+test('it supports JSON output and uses colour only when enabled', async () => {
   const agent = await agentWith([{ ...shop, Tags: ['blue', 'new'] }, postgres]);
   const env = await engine();
   const json = await agent.run(['compare', ...flags, '-format=json'], { env });
@@ -79,7 +79,7 @@ test('as JSON, and in colour only where colour is wanted', async () => {
   expect(plain.stdout).not.toContain('\u001b');
 });
 
-test('no answer from the agent or the engine, or a wrong command line: exit code 2', async () => {
+test('an unreachable agent or engine, or an invalid command line, exits with code 2', async () => {
   const nobody = { CONSUL_HTTP_ADDR: 'unix:///nonexistent/agent.sock' };
   const silent = await run(['compare', ...flags], { env: { ...nobody, ...(await engine()) } });
   expect([silent.exit, silent.stderr]).toEqual([2, expect.stringContaining('No answer from the agent at unix://')]);
@@ -91,7 +91,7 @@ test('no answer from the agent or the engine, or a wrong command line: exit code
   }
 });
 
-test('-watch tells each difference once, those that come later too, until it is interrupted', async () => {
+test('-watch reports each difference once, including later ones, until it is interrupted', async () => {
   const services = [{ ...shop, Service: 'store' }];
   const agent = await agentWith(services);
   let interrupt = (): void => undefined;

@@ -1,4 +1,4 @@
-// Completion: what the scripts offer, asked of the shells themselves where they are installed; and their installation.
+// Tests the completion scripts and their installation. The bash script is run in a real shell.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,7 +12,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(dir, { recursive: true }));
 
-describe('bash offers', () => {
+describe('bash completion', () => {
   test.each([
     [['k'], ['keygen', 'keyring', 'kv']],
     [
@@ -27,7 +27,7 @@ describe('bash offers', () => {
     [['kv', 'get', '-stale', 'key', '-det'], ['-detailed']],
     [['registrator', 'expl'], ['explain']],
     [['nothing', 'of', 'the', 'kind', 'zz'], []],
-  ])('after %j: %j', async (words, expected) => {
+  ])('completes %j to %j', async (words, expected) => {
     const { stdout } = await run(['completion', 'bash']);
     const script = join(dir, 'completion.bash');
     writeFileSync(script, stdout);
@@ -48,21 +48,21 @@ describe('bash offers', () => {
   });
 });
 
-test.each(['zsh', 'fish'])('%s: every command and flag is in the script, quoted', async (shell) => {
+test.each(['zsh', 'fish'])('%s: the script contains the commands and flags with balanced quotes', async (shell) => {
   const { exit, stdout } = await run(['completion', shell]);
   expect(exit).toBe(0);
   for (const word of ['kv get', 'acl auth-method create', 'datacenter', 'leave']) expect(stdout).toContain(word);
-  // Quotes come in pairs once those that are escaped are taken out.
+  // The number of unescaped quotes must be even.
   expect((stdout.replaceAll(`'\\''`, '').match(/'/g) ?? []).length % 2).toBe(0);
 });
 
-test('another shell is refused', async () => {
+test('an unsupported shell is rejected', async () => {
   expect(await run(['completion', 'csh'])).toMatchObject({ exit: 1, stderr: 'Name one shell: bash, zsh, fish\n' });
 });
 
-describe('installing', () => {
+describe('installation', () => {
   const home = (): string => join(dir, 'home');
-  test('adds a line to the start files there are, once, and takes it out again', async () => {
+  test('adds one line to existing startup files, and uninstalling removes it', async () => {
     mkdirSync(join(home(), '.config/fish'), { recursive: true });
     writeFileSync(join(home(), '.bashrc'), 'alias x=y');
     const install = (): Promise<unknown> => run(['-autocomplete-install'], { env: { HOME: home() } });

@@ -1,4 +1,4 @@
-// A Docker engine on loopback with one container, for commands that ask one.
+// A fake Docker engine on loopback, for commands that query an engine.
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
@@ -24,12 +24,12 @@ const container = {
 };
 
 export interface FakeEngine {
-  /** For DOCKER_HOST. */
+  /** The value for DOCKER_HOST. */
   readonly host: string;
   readonly close: () => Promise<void>;
 }
 
-/** An engine with one container and an event stream that stays open. */
+/** Starts an engine with one container and an event stream that stays open. */
 export async function startFakeEngine(): Promise<FakeEngine> {
   const server: Server = createServer((request, response) => {
     const path = (request.url ?? '').replace(/^\/v\d+\.\d+/, '').split('?')[0];

@@ -1,10 +1,10 @@
-/** A host as an agent tells of it: each kind of line, and names that try to be more than text. */
+/** Sample agent responses for a host that has every kind of row. */
 import type { HostAnswers } from '../../../src/cli/host-view/index.ts';
 import type { HealthCheck, NodeService, TimelineEvent } from '../../../src/model/index.ts';
 import type { ContainerExplanation, ServiceExplanation, Setting } from '../../../src/registrator/index.ts';
 import type { Answer } from './in-process.ts';
 
-/** 14:45:40 wherever the tests run. */
+/** This is 14:45:40 local time in every time zone. */
 export const now = new Date(2026, 2, 9, 14, 45, 40).getTime();
 const minute = 60_000;
 const day = 24 * 60 * minute;
@@ -14,7 +14,7 @@ type Check = Partial<HealthCheck> & Pick<HealthCheck, 'Status' | 'Output'>;
 export interface SampleContainer {
   readonly name: string;
   readonly image?: string;
-  /** Infinity for one that does not run. */
+  /** The age in ms, or Infinity for a container that is not running. */
   readonly ageMs?: number;
   readonly compose?: boolean;
   readonly services?: readonly (Partial<ServiceExplanation> & { readonly name: string; readonly check?: Check })[];
@@ -39,7 +39,7 @@ interface More {
   readonly own?: readonly Partial<NodeService>[];
 }
 
-/** What a fake agent answers about these containers. */
+/** Returns a fake agent's routes for these containers. */
 export function answersOf(containers: readonly SampleContainer[], more: More = {}): Readonly<Record<string, Answer>> {
   return Object.fromEntries(
     Object.entries(sampleAnswers(containers, more)).map(([name, json]) => [`GET /v1/agent/${name}`, { json }]),
@@ -79,7 +79,7 @@ export function sampleAnswers(containers: readonly SampleContainer[], more: More
     registrator: { engines: [{ status: { engine }, containers: explained }] },
     timeline: { events: more.events ?? [] },
   };
-  // Only what is read is there.
+  // The sample contains only the fields that the code reads.
   return answers as unknown as HostAnswers;
 }
 

@@ -1,4 +1,4 @@
-// Runs the command line inside the test: captured streams, a given environment, and a fake agent on loopback.
+// Runs the CLI in the test process, with captured streams, a given environment and a fake agent on loopback.
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type CliDependencies, type CliIo, runCli } from '../../../src/cli/index.ts';
@@ -21,13 +21,13 @@ export interface RunOptions {
   readonly isTTY?: boolean;
   readonly terminal?: Terminal;
   readonly dependencies?: CliDependencies;
-  /** Called with a function that acts as a signal from outside. */
+  /** Called with a function that simulates SIGINT. */
   readonly onReady?: (interrupt: () => void) => void;
-  /** Sees stdout as it is written. */
+  /** Called for each write to stdout. */
   readonly onOutput?: (text: string) => void;
 }
 
-/** Runs `argv` and keeps what it printed. */
+/** Runs `argv` and captures its output. */
 export async function run(argv: readonly string[], options: RunOptions = {}): Promise<Outcome> {
   const { env = {}, stdin = '', isTTY = false, dependencies = testDependencies } = options;
   const written = { stdout: [] as Buffer[], stderr: [] as Buffer[] };
@@ -60,13 +60,13 @@ export async function run(argv: readonly string[], options: RunOptions = {}): Pr
 
 export interface Asked {
   readonly method: string;
-  /** With query, as sent. */
+  /** The raw URL, including the query. */
   readonly url: string;
   readonly body: string;
   readonly headers: IncomingMessage['headers'];
 }
 
-/** What the fake agent answers: JSON, a text with a status, or anything by hand. */
+/** A response of the fake agent: JSON, a status with text, or a custom handler. */
 export type Answer =
   | { readonly json: unknown }
   | { readonly status: number; readonly text: string }
@@ -80,7 +80,7 @@ export interface FakeAgent {
   close(): Promise<void>;
 }
 
-/** An agent that knows the given answers by `METHOD /path` (without query); anything else is 404. */
+/** Starts a fake agent with responses keyed by `METHOD /path` (without the query). Other requests get a 404. */
 export async function fakeAgent(answers: Readonly<Record<string, Answer>>): Promise<FakeAgent> {
   const asked: Asked[] = [];
   const server = createServer((request, response) => {

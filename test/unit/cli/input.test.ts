@@ -1,4 +1,4 @@
-// What people give to commands in files and on standard input, as editors and shells save it.
+// Tests command input from files and standard input, in the encodings that editors and shells produce.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -34,38 +34,38 @@ const written: Answer = { status: 200, text: 'true' };
 describe('encodings', () => {
   const encodings: readonly (readonly [string, (text: string) => Buffer])[] = [
     ['a byte-order mark', (text) => Buffer.from(`\ufeff${text}`)],
-    ['UTF-16, as a shell of Windows redirects', (text) => Buffer.from(`\ufeff${text}`, 'utf16le')],
-    ['line ends of Windows', (text) => Buffer.from(text.replaceAll('\n', '\r\n'))],
+    ['UTF-16, as written by Windows shell redirection', (text) => Buffer.from(`\ufeff${text}`, 'utf16le')],
+    ['Windows line endings', (text) => Buffer.from(text.replaceAll('\n', '\r\n'))],
   ];
 
-  test.each(encodings)('kv import takes %s', async (_, encode) => {
+  test.each(encodings)('kv import accepts %s', async (_, encode) => {
     const path = file('kv.json', encode('[\n{"key": "ä", "flags": 0, "value": "YQ=="}\n]\n'));
     const { ask, asked } = await withAgent({ 'PUT /v1/kv/%C3%A4': written });
     expect(await ask(['kv', 'import', `@${path}`])).toMatchObject({ exit: 0, stdout: 'Imported: ä\n' });
     expect(asked[0]?.body).toBe('a');
   });
 
-  test.each(encodings)('config write takes %s', async (_, encode) => {
+  test.each(encodings)('config write accepts %s', async (_, encode) => {
     const path = file('entry.json', encode('{\n"Kind": "service-defaults", "Name": "web"}\n'));
     const { ask } = await withAgent({ 'PUT /v1/config': written });
     expect(await ask(['config', 'write', path])).toMatchObject({ exit: 0 });
   });
 
-  test.each(encodings)('rules take %s', async (_, encode) => {
+  test.each(encodings)('a rules file may use %s', async (_, encode) => {
     const path = file('rules.hcl', encode('key "a" {\n  policy = "read"\n}\n'));
     const { ask, asked } = await withAgent({ 'PUT /v1/acl/policy': { json: { ID: '1', Name: 'a', Rules: '' } } });
     expect(await ask(['acl', 'policy', 'create', '-name=a', `-rules=@${path}`])).toMatchObject({ exit: 0, stderr: '' });
     expect((JSON.parse(asked[0]!.body) as { Rules: string }).Rules).toMatch(/^key "a"/);
   });
 
-  test.each(encodings)('a token file takes %s', async (_, encode) => {
+  test.each(encodings)('a token file may use %s', async (_, encode) => {
     const path = file('token', encode('secret\n'));
     const { ask, asked } = await withAgent({ 'GET /v1/status/leader': { json: '' } });
     await ask(['kv', 'get', `-token-file=${path}`, 'x']);
     expect(asked[0]?.headers['x-consul-token']).toBe('secret');
   });
 
-  test('what is not UTF-8 is refused by name and place', async () => {
+  test('invalid UTF-8 is rejected with the file name and position', async () => {
     const path = file('latin1.hcl', Buffer.from('key "bär" { policy = "read" }', 'latin1'));
     expect(await run(['acl', 'policy', 'create', '-name=a', `-rules=@${path}`])).toMatchObject({
       exit: 1,
@@ -74,7 +74,7 @@ describe('encodings', () => {
   });
 });
 
-describe('what follows the first value is refused, and nothing is written', () => {
+describe('data after the first JSON value is rejected and nothing is written', () => {
   const entry = '{"Kind": "service-defaults", "Name": "web"}\n{"Kind": "service-defaults", "Name": "db"}\n';
 
   test.each([
@@ -91,7 +91,7 @@ describe('what follows the first value is refused, and nothing is written', () =
   });
 });
 
-test('the fields of an intention are read in any letter case', async () => {
+test('the field names of an intention are case-insensitive', async () => {
   const path = file('lower.json', '{"sourcename": "web", "destinationname": "db", "action": "allow"}');
   const { ask, asked } = await withAgent({ 'POST /v1/connect/intentions': { json: { ID: '1' } } });
   expect(await ask(['intention', 'create', '-file', path])).toMatchObject({ stdout: 'Created: web => db (allow)\n' });
@@ -101,11 +101,11 @@ test('the fields of an intention are read in any letter case', async () => {
 test.each([
   ['kind: service-defaults\nname: web\n', 'this is YAML. HCL or JSON is wanted'],
   ['apiVersion: consul.hashicorp.com/v1alpha1\nkind: ServiceDefaults\n', 'this is a Kubernetes resource'],
-])('config write says what it got instead of HCL: %j', async (text, message) => {
+])('config write names the format that it received instead of HCL: %j', async (text, message) => {
   expect((await run(['config', 'write', '-'], { stdin: text })).stderr).toContain(message);
 });
 
-test('a word that is no resource in rules is warned about', async () => {
+test('an unknown resource in ACL rules causes a warning', async () => {
   const { ask } = await withAgent({ 'PUT /v1/acl/policy': { json: { ID: '1', Name: 'a', Rules: '' } } });
   const rules = 'services "web" { policy = "write" }\nKey_Prefix "" { policy = "read" }';
   expect(await ask(['acl', 'policy', 'create', '-name=a', `-rules=${rules}`])).toMatchObject({

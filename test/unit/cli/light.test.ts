@@ -1,4 +1,4 @@
-// Commands that machines run every few seconds start with little to read and little of Node to load.
+// Checks that commands which scripts run every few seconds load little code and few Node.js modules.
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
@@ -6,17 +6,17 @@ import { expect, test } from 'vitest';
 import { fakeAgent } from './in-process.ts';
 
 const root = join(import.meta.dirname, '../../..');
-/** Whatever else is needed is loaded when it is. */
+/** The only modules that may be imported statically. All others must be loaded lazily. */
 const cheap = ['node:buffer', 'node:fs', 'node:path'];
 
 test.each([
-  { entry: 'src/main.ts', why: 'compiled at every start of any command', bytesMax: 10_000 },
+  { entry: 'src/main.ts', why: 'it is compiled at every start', bytesMax: 10_000 },
   ...readdirSync(join(root, 'src/cli/entry-points')).map((file) => ({
     entry: `src/cli/entry-points/${file}`,
-    why: 'read at each start of its commands, small enough to be checked without node:crypto',
+    why: 'it is read at each start of its commands and is verified without node:crypto',
     bytesMax: 65_000,
   })),
-])('$entry brings little with it: $why', async ({ entry, bytesMax }) => {
+])('$entry stays small: $why', async ({ entry, bytesMax }) => {
   const { metafile } = await build({
     absWorkingDir: root,
     entryPoints: [entry],
@@ -42,7 +42,7 @@ test.each([
 });
 
 test.each(['catalog nodes', 'catalog services', 'health', 'info', 'kv get a', 'members'])(
-  "%s asks a small question, without Node's HTTP client",
+  '%s sends a simple GET without the Node.js HTTP client',
   async (line) => {
     const agent = await fakeAgent({});
     try {

@@ -1,4 +1,4 @@
-// Commands that look after a cluster: snapshots, certificates, keys, config entries, the mesh.
+// Tests the commands that operate a cluster: snapshots, certificates, gossip keys, config entries and the service mesh.
 import { X509Certificate } from 'node:crypto';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -38,7 +38,7 @@ function snapshotOf(
 
 describe('a snapshot file', () => {
   const good = snapshotOf('state');
-  test('says what it is', async () => {
+  test('has metadata that inspect prints', async () => {
     writeFileSync('s.tgz', good);
     expect(await verifySnapshot('s.tgz')).toMatchObject({ ID: '2-7-9', Index: 7, Size: 5 });
     expect((await run(['snapshot', 'inspect', 's.tgz'])).stdout).toBe(
@@ -48,38 +48,38 @@ describe('a snapshot file', () => {
   });
 
   test.each([
-    ['not compressed', Buffer.from('no archive at all'), 'failed to decompress snapshot: gzip: invalid header'],
+    ['is not compressed', Buffer.from('no archive at all'), 'failed to decompress snapshot: gzip: invalid header'],
     [
-      'cut short',
+      'is truncated',
       good.subarray(0, good.length - 20),
       'failed to read snapshot file: failed to read or write snapshot data: unexpected EOF',
     ],
     [
-      'of another state',
+      'has a wrong state checksum',
       snapshotOf('other', `${sum(meta)}  meta.json\n${sum('state')}  state.bin\n`),
       'failed to read snapshot file: failed checking integrity of snapshot: hash check failed for "state.bin"',
     ],
     [
-      'without sums',
+      'has no checksums',
       snapshotOf('state', ''),
       'failed to read snapshot file: failed checking integrity of snapshot: hash check failed for "meta.json"',
     ],
     [
-      'with something else in it',
+      'contains an unexpected file',
       snapshotOf('state', '', [file('x', '')]),
       'failed to read snapshot file: unexpected file "x" in snapshot',
     ],
     [
-      'empty',
+      'is empty',
       gzipSync(writeTar([])),
       'failed to read snapshot file: failed checking integrity of snapshot: file missing for "meta.json"',
     ],
-  ])('%s is refused', async (_, bytes, problem) => {
+  ])('is rejected if it %s', async (_, bytes, problem) => {
     writeFileSync('s.tgz', bytes);
     await expect(verifySnapshot('s.tgz')).rejects.toThrow(problem);
   });
 
-  test('is saved under its name only when it is right', async () => {
+  test('is saved under its final name only after verification', async () => {
     let body = good;
     const agent = await fakeAgent({ 'GET /v1/snapshot': (_, response) => void response.end(body) });
     expect(await agent.run(['snapshot', 'save', '-stale', 'x.tgz'])).toMatchObject({
@@ -98,7 +98,7 @@ describe('a snapshot file', () => {
 describe('certificates', () => {
   const pem = (name: string): X509Certificate => new X509Certificate(readFileSync(name));
 
-  test('an authority signs; names, addresses and life are as asked; keys are for their owner', async () => {
+  test('a certificate is signed by the CA with the requested names, addresses and lifetime, and keys are private', async () => {
     expect((await run(['tls', 'ca', 'create', '-days=10'])).exit).toBe(0);
     const words = ['tls', 'cert', 'create', '-server', '-node=n1', '-dc=dc9', '-days=3'];
     expect((await run([...words, '-additional-dnsname=a.b', '-additional-ipaddress=fd00::1'])).exit).toBe(0);
@@ -112,14 +112,14 @@ describe('certificates', () => {
     );
     const days = (Date.parse(server.validTo) - Date.parse(server.validFrom)) / 86_400_000;
     expect(days).toBe(3);
-    // Good at once where a clock is a little behind.
+    // The certificate is backdated for clocks that are slightly behind.
     expect(Date.parse(server.validFrom)).toBeLessThan(Date.now() - 30_000);
     for (const key of ['consul-agent-ca-key.pem', 'dc9-server-consul-0-key.pem']) {
       expect(statSync(key).mode & 0o777).toBe(0o600);
     }
   });
 
-  test('the next one gets the next number; nothing is written over', async () => {
+  test('each certificate gets the next number and no file is overwritten', async () => {
     await run(['tls', 'ca', 'create']);
     expect(await run(['tls', 'ca', 'create'])).toMatchObject({
       exit: 1,
@@ -133,12 +133,12 @@ describe('certificates', () => {
     [['-server', '-client'], 'Please provide either -server, -client, or -cli\n'],
     [['-client', '-node=x'], '-node requires -server\n'],
     [['-client'], 'Error reading CA: open consul-agent-ca.pem: no such file or directory\n'],
-  ])('refused: %j', async (flags, stderr) => {
+  ])('rejects %j', async (flags, stderr) => {
     expect(await run(['tls', 'cert', 'create', ...flags])).toEqual({ exit: 1, stdout: '', stderr });
   });
 });
 
-test('the keys of a pool', () => {
+test('the keys of a pool are formatted with their member counts', () => {
   const pool = { WAN: false, Datacenter: 'dc1', Keys: { a: 3, b: 2 }, PrimaryKeys: { a: 3 }, NumNodes: 3 };
   expect(formatPool(pool, false)).toBe('dc1 (LAN):\n  a [3/3]\n  b [2/3]');
   expect(formatPool({ ...pool, WAN: true }, true)).toBe('WAN:\n  a [3/3]');
@@ -146,7 +146,7 @@ test('the keys of a pool', () => {
 });
 
 describe('a config entry', () => {
-  test('in HCL: blocks stand for themselves, lists of blocks stay lists', () => {
+  test('in HCL has single blocks unwrapped and list fields kept as lists', () => {
     const { entry, kind, name } = readConfigEntry(`
       Kind = "service-router"
       Name = "web"
@@ -159,14 +159,14 @@ describe('a config entry', () => {
     });
   });
 
-  test('in HCL: one source is a list of one', () => {
+  test('in HCL keeps a single source as a one-element list', () => {
     const { entry } = readConfigEntry(
       'Kind = "service-intentions" Name = "db" Sources { Name = "web" Action = "allow" }',
     );
     expect(entry).toMatchObject({ Sources: [{ Name: 'web', Action: 'allow' }] });
   });
 
-  test('in HCL: settings of any form', () => {
+  test('in HCL may contain free-form settings', () => {
     const { entry } = readConfigEntry('kind="proxy-defaults" name="global" config { a = 1 b { c = [1, 2] } }');
     expect(entry).toEqual({ kind: 'proxy-defaults', name: 'global', config: { a: 1, b: { c: [1, 2] } } });
   });
@@ -176,11 +176,11 @@ describe('a config entry', () => {
     ['{"Name":"x"}', 'Payload does not contain a kind/Kind key at the top level'],
     ['kind = "nope"', 'invalid config entry kind: nope'],
     ['{"Kind"', 'unexpected EOF'],
-  ])('refused: %s', (text, problem) => {
+  ])('is rejected for the input: %s', (text, problem) => {
     expect(() => readConfigEntry(text)).toThrow(`Failed to decode config entry input: ${problem}`);
   });
 
-  test('that has changed meanwhile is not written', async () => {
+  test('is not written with -cas after a concurrent change', async () => {
     const agent = await fakeAgent({ 'PUT /v1/config': { json: false } });
     const stdin = '{"Kind":"service-defaults","Name":"web"}';
     expect(await agent.run(['config', 'write', '-cas', '-modify-index=7', '-'], { stdin })).toEqual({
@@ -196,7 +196,7 @@ describe('a config entry', () => {
 describe('exposing a service', () => {
   const gateway = { Kind: 'ingress-gateway', Name: 'gw' };
   const service = { Name: 'web' };
-  test('adds a listener, or a service to it, or replaces the service', () => {
+  test('adds a listener, adds a service to it, or replaces the service', () => {
     const one = withService(gateway, { port: 1, protocol: 'http' }, service);
     expect(one.Listeners).toEqual([{ Port: 1, Protocol: 'http', Services: [service] }]);
     const two = withService(one, { port: 1, protocol: 'http' }, { Name: 'db' });
@@ -204,7 +204,7 @@ describe('exposing a service', () => {
     expect(three.Listeners![0]!.Services).toEqual([{ Name: 'db' }, { Name: 'web', Hosts: ['h'] }]);
     expect(withService(three, { port: 2, protocol: 'tcp' }, service).Listeners).toHaveLength(2);
   });
-  test('refuses another protocol', () => {
+  test('rejects a conflicting protocol', () => {
     const one = withService(gateway, { port: 1, protocol: 'http' }, service);
     expect(() => withService(one, { port: 1, protocol: 'tcp' }, service)).toThrow('conflicting protocol "http"');
   });
@@ -217,7 +217,7 @@ describe('exec', () => {
   const self = { json: { Config: { Datacenter: 'dc1', NodeName: 'n' } } };
   afterEach(() => agent.close());
 
-  test('tells what nodes write, output before exit codes, and cleans up', async () => {
+  test('prints the output of nodes before their exit codes, and cleans up', async () => {
     const keys = ['job', 'a/ack', 'a/exit', 'a/out/00000', 'b/ack', 'b/exit', 'b/out/00000', 'odd'];
     let polls = 0;
     agent = await fakeAgent({
@@ -265,7 +265,7 @@ describe('exec', () => {
     expect(agent.asked.slice(-2).map(({ method }) => method)).toEqual(['PUT', 'DELETE']);
   });
 
-  test('in another datacenter the session belongs to a server there', async () => {
+  test('binds the session to a server of the target datacenter if that is remote', async () => {
     agent = await fakeAgent({
       'GET /v1/agent/self': self,
       'GET /v1/health/service/consul': { json: [{ Node: { Node: 'far' } }] },
@@ -277,7 +277,7 @@ describe('exec', () => {
   });
 });
 
-test('all intentions, in a table', async () => {
+test('intention list prints all intentions in a table', async () => {
   const intention = { ID: 'i1', SourceName: 'web', DestinationName: 'db', Action: 'allow', Precedence: 9 };
   const agent = await fakeAgent({ 'GET /v1/connect/intentions': { json: [intention] } });
   expect((await agent.run(['intention', 'list'])).stdout).toBe(
@@ -286,8 +286,8 @@ test('all intentions, in a table', async () => {
   await agent.close();
 });
 
-describe('the servers', () => {
-  test('how they are', async () => {
+describe('operator', () => {
+  test('autopilot state prints the health of the servers', async () => {
     const server = {
       Name: 's1',
       Address: '10.0.0.1:8300',
@@ -308,7 +308,7 @@ describe('the servers', () => {
     await agent.close();
   });
 
-  test('another one leads, where one can', async () => {
+  test('raft transfer-leader succeeds only if another server takes over', async () => {
     const path = 'POST /v1/operator/raft/transfer-leader';
     const words = ['operator', 'raft', 'transfer-leader'];
     const willing = await fakeAgent({ [path]: { json: { Success: true } } });
@@ -320,7 +320,7 @@ describe('the servers', () => {
     await alone.close();
   });
 
-  test('what they count, in all datacenters', async () => {
+  test('usage instances prints the counts of all datacenters', async () => {
     const usage = { Services: 3, ServiceInstances: 7, BillableServiceInstances: 5, Nodes: 2 };
     const agent = await fakeAgent({ 'GET /v1/operator/usage': { json: { Usage: { dc1: usage } } } });
     expect((await agent.run(['operator', 'usage', 'instances', '-all-datacenters'])).stdout).toBe(
@@ -331,7 +331,7 @@ describe('the servers', () => {
   });
 });
 
-test('datacenters are names for scripts, and with -detailed what is the matter with each', async () => {
+test('catalog datacenters prints only names, and with -detailed the status of each', async () => {
   const view = { Primary: true, Leader: 'a', Servers: 3, Healthy: 2, Error: '', Copies: [] };
   const silent = { Name: 'far', Primary: false, Leader: '', Servers: 0, Healthy: 0, Error: 'no route', Copies: null };
   const agent = await fakeAgent({

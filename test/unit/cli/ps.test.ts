@@ -18,14 +18,14 @@ async function ps(
 ): Promise<Outcome> {
   agent = await fakeAgent(answers);
   const result = await agent.run(['ps', ...args], { ...options, env: { ...drawn, ...options.env } });
-  // Each test has another port.
+  // The port differs in each test.
   return { ...result, stdout: result.stdout.replaceAll(agent.address, '127.0.0.1:8500') };
 }
 const sample = answersOf(sampleContainers, { events: sampleEvents });
 const of = (...containers: readonly SampleContainer[]) => answersOf(containers);
 
-describe('the host', () => {
-  test('is a sentence and a coast, trouble first, then the newest', async () => {
+describe('the host view', () => {
+  test('shows a summary and a table with problems first and then the newest rows', async () => {
     const { exit, stdout } = await ps(sample);
     expect(`\n${stdout}`).toBe(`
 host-1: 1 critical, 1 not registered, 3 passing
@@ -44,7 +44,7 @@ Why: portolan ps shop      Ask: dig @127.0.0.1 -p 8600 web.service.consul SRV
     expect(exit).toBe(1);
   });
 
-  test('has more columns from 140 cells on, and says what the checks say', async () => {
+  test('has more columns, including check output, at a width of 140 cells or more', async () => {
     const { stdout } = await ps(sample, [], { env: { COLUMNS: '140' } });
     expect(`\n${stdout}`).toBe(`
 host-1: 1 service is critical and 1 port is not registered. The other 3 pass.
@@ -63,15 +63,15 @@ Why: portolan ps shop      Ask: dig @127.0.0.1 -p 8600 web.service.consul SRV
 
   test.each([
     ['without UTF-8', 'C'],
-    ['where such marks are two cells wide', 'ja_JP.UTF-8'],
-  ])('has marks that can be typed %s', async (_title, LANG) => {
+    ['in locales that draw Unicode glyphs two cells wide', 'ja_JP.UTF-8'],
+  ])('uses ASCII glyphs %s', async (_title, LANG) => {
     const { stdout } = await ps(sample, [], { env: { LANG } });
     expect(stdout).toContain('       shop    80 (X web       192.0.2.10:8080  critical 4 min\n');
     expect(stdout).toContain('     worker  9000 |  not registered');
     expect(stdout).toContain('     mailer    25 (o mailer');
   });
 
-  test('colours trouble alone, and nothing in a pipe, with NO_COLOR and on a dumb terminal', async () => {
+  test('colours only problems, and uses no colour in a pipe, with NO_COLOR or on a dumb terminal', async () => {
     const { stdout } = await ps(sample, [], { isTTY: true });
     expect(stdout).toContain('host-1: 1 \u001b[1;31mcritical\u001b[0m, 1 not registered');
     expect(stdout).toContain('192.0.2.10:8080  \u001b[1;31mcritical\u001b[0m 4 min\n');
@@ -85,7 +85,7 @@ Why: portolan ps shop      Ask: dig @127.0.0.1 -p 8600 web.service.consul SRV
     }
   });
 
-  test('before the first container says what to start', async () => {
+  test('suggests a first container when there is none', async () => {
     expect(await ps(of())).toMatchObject({
       exit: 0,
       stdout:
@@ -93,14 +93,14 @@ Why: portolan ps shop      Ask: dig @127.0.0.1 -p 8600 web.service.consul SRV
     });
   });
 
-  test('all well is exit code 0; a service that came over the API stands alone', async () => {
+  test('exits with code 0 when all pass, and lists a service that has no container', async () => {
     const own = { ID: 'git', Service: 'git', Port: 22, Address: '', Tags: [] };
     const { exit, stdout } = await ps(answersOf([], { own: [own] }));
     expect(exit).toBe(0);
     expect(stdout).toContain('               22 (● git      192.0.2.10:22  passing\n');
   });
 
-  test('of an agent that knows no containers, as Consul, has its services', async () => {
+  test('lists the services of an agent without a registrator, such as Consul', async () => {
     const { 'GET /v1/agent/registrator': _, 'GET /v1/agent/timeline': __, ...consul } = sample;
     const own = { ID: 'git', Service: 'git', Port: 22, Address: '192.0.2.10' };
     const { exit, stdout } = await ps({ ...consul, 'GET /v1/agent/services': { json: { git: own } } });
@@ -108,7 +108,7 @@ Why: portolan ps shop      Ask: dig @127.0.0.1 -p 8600 web.service.consul SRV
     expect(stdout).toContain('(● git      192.0.2.10:22  passing\n');
   });
 
-  test('tells when Docker does not answer, and what is still known', async () => {
+  test('reports an unreachable Docker engine', async () => {
     const engine = { name: 'unix:///run/docker.sock', state: 'down', lastError: 'connect ENOENT' };
     const silent = { json: { engines: [{ status: { engine }, containers: [], error: 'connect ENOENT' }] } };
     const { stdout } = await ps({ ...sample, 'GET /v1/agent/registrator': silent });
@@ -116,7 +116,7 @@ Why: portolan ps shop      Ask: dig @127.0.0.1 -p 8600 web.service.consul SRV
   });
 });
 
-describe('text of others', () => {
+describe('untrusted text', () => {
   const evil = '\u001b]0;owned\u0007\u001b[2J\u009b31m\u202eevil\r\n';
   const container: SampleContainer = {
     name: 'shop',
@@ -124,7 +124,7 @@ describe('text of others', () => {
     services: [{ name: evil, tags: [evil], check: { Status: 'critical', Output: `${evil}${evil}` } }],
   };
 
-  test('never reaches the terminal as a command', async () => {
+  test('never reaches the terminal as a control sequence', async () => {
     for (const args of [[], ['shop']]) {
       for (const COLUMNS of ['80', '140']) {
         const { stdout } = await ps(of(container), args, { env: { COLUMNS } });
@@ -135,7 +135,7 @@ describe('text of others', () => {
     }
   });
 
-  test('that is long gives way to the rest of its line, and is whole in a pipe', async () => {
+  test('is truncated to fit the line, but not in a pipe', async () => {
     const long = { name: `${'long'.repeat(20)}end`, services: [{ name: `${'far'.repeat(30)}end` }] };
     const lines = (await ps(of(long), [], { env: { COLUMNS: '80' } })).stdout.split('\n').slice(0, 5);
     expect(Math.max(...lines.map((line) => line.length))).toBeLessThanOrEqual(80);
@@ -145,7 +145,7 @@ describe('text of others', () => {
     expect(whole).toContain(long.services[0]!.name);
   });
 
-  test('in wide characters keeps the columns', async () => {
+  test('with wide characters keeps the columns aligned', async () => {
     const { stdout } = await ps(
       of({ name: 'shop', services: [{ name: '店舗' }] }, { name: 'b', services: [{ name: 'shop-b' }] }),
     );
@@ -153,14 +153,14 @@ describe('text of others', () => {
     expect(stdout).toContain('(● shop-b   192.0.2.10');
   });
 
-  test('that DNS or a shell would take for something else is asked for over HTTP, quoted', async () => {
+  test('in a name that is unsafe for DNS or a shell gives an escaped curl command', async () => {
     const { stdout } = await ps(of({ name: 'shop', services: [{ name: `a';reboot;'` }] }));
     expect(stdout).toContain(`Ask: curl '127.0.0.1:8500/v1/health/service/a%27%3Breboot%3B%27?passing'\n`);
   });
 });
 
-describe('one container', () => {
-  test('that is not registered: why, the lines to copy, and other ways', async () => {
+describe('a single container', () => {
+  test('that is not registered shows the reason, a snippet and alternatives', async () => {
     const { exit, stdout } = await ps(sample, ['worker']);
     expect(`\n${stdout}`).toBe(`
 worker is not registered: port 9000/tcp is not published on the host.
@@ -178,7 +178,7 @@ SERVICE_INTERNAL=true instead registers the address of its network.
     expect(exit).toBe(1);
   });
 
-  test('that fails: since when, what the check says, what was before, and where each value comes from', async () => {
+  test('that fails shows the time, the check output, preceding events and the source of each value', async () => {
     const { exit, stdout } = await ps(sample, ['shop']);
     expect(`\n${stdout}`).toBe(`
 web is critical since 14:41:34, 4 min
@@ -197,21 +197,21 @@ curl '127.0.0.1:8500/v1/health/service/web?passing'
     expect(exit).toBe(1);
   });
 
-  test('is found by the name of its service, too, and by its ID', async () => {
+  test('is also found by its service name, container ID and service ID', async () => {
     const { stdout } = await ps(sample, ['shop']);
     expect((await ps(sample, ['web'])).stdout).toBe(stdout);
     expect((await ps(sample, ['shop01234567'])).stdout).toBe(stdout);
     expect((await ps(sample, ['host-1:shop:80'])).stdout).toBe(stdout);
   });
 
-  test('that was left out on purpose is well', async () => {
+  test('that is intentionally excluded exits with code 0', async () => {
     expect(await ps(sample, ['debug'])).toMatchObject({
       exit: 0,
       stdout: 'debug is left out on purpose: ignored by label SERVICE_IGNORE.\n',
     });
   });
 
-  test('that has ended says how, and is not well', async () => {
+  test('that has exited shows its exit status and exits with code 1', async () => {
     const reason = 'the container is exited (exit code 3)';
     const ended = { name: 'job', ageMs: Infinity, skipped: [{ port: '', reason, hint: '', set: [], meant: true }] };
     expect(await ps(of(ended), ['job'])).toMatchObject({
@@ -221,7 +221,7 @@ curl '127.0.0.1:8500/v1/health/service/web?passing'
     expect((await ps(of(ended))).exit).toBe(0);
   });
 
-  test('that nobody knows has no answer', async () => {
+  test('that does not exist exits with code 2', async () => {
     expect(await ps(sample, ['nope'])).toEqual({
       exit: 2,
       stdout: '',
@@ -230,7 +230,7 @@ curl '127.0.0.1:8500/v1/health/service/web?passing'
   });
 });
 
-test('as data: the same rows', async () => {
+test('JSON output has the same rows', async () => {
   const { exit, stdout } = await ps(sample, ['-format=json']);
   const rows = JSON.parse(stdout) as readonly object[];
   expect(rows).toHaveLength(5);
@@ -247,7 +247,7 @@ test('as data: the same rows', async () => {
   expect(exit).toBe(1);
 });
 
-test('no answer is exit code 2: nobody there, or a refusal with the rule that is missing', async () => {
+test('an unreachable agent or denied access exits with code 2, and a denial names the required rule', async () => {
   const refused = await ps({ ...sample, 'GET /v1/agent/self': { status: 403, text: 'Permission denied' } });
   expect(refused.exit).toBe(2);
   expect(refused.stderr).toContain('403 (Permission denied)\nA token may see this with the rule: agent_prefix ""');

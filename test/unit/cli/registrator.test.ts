@@ -1,5 +1,5 @@
-// The stand-alone registrator, its explanation and the doctor, against a fake Docker engine and a fake agent on
-// loopback: flags, exit codes, and one container from the engine to the agent.
+// Tests the standalone registrator, `registrator explain` and `doctor` against a fake Docker engine and a fake agent on
+// loopback. It covers flags, exit codes and the registration of one container.
 import { afterEach, describe, expect, test } from 'vitest';
 import { registratorConfig } from '../../../src/config/index.ts';
 import { startFakeEngine } from './fake-engine.ts';
@@ -10,7 +10,7 @@ afterEach(async () => {
   for (const close of closers.splice(0)) await close();
 });
 
-/** Address of an agent that is not there. */
+/** An address at which no agent listens. */
 const nobody = 'unix:///nonexistent/agent.sock';
 
 async function fakeEngine(): Promise<string> {
@@ -34,7 +34,7 @@ async function agentThatRegisters(onRegister: () => void): Promise<FakeAgent> {
 }
 
 describe('registrator', () => {
-  test('registers the ports of a running container and leaves them when it is told to stop', async () => {
+  test('registers the ports of a running container and leaves them registered on shutdown', async () => {
     let interrupt = (): void => undefined;
     const agent = await agentThatRegisters(() => interrupt());
     const { exit, stderr } = await run(
@@ -49,7 +49,7 @@ describe('registrator', () => {
     expect(agent.asked.filter(({ url }) => url.includes('deregister'))).toEqual([]);
   });
 
-  test('-version is enough by itself', async () => {
+  test('-version needs no other arguments', async () => {
     expect((await run(['registrator', '-version'])).stdout).toMatch(/^Portolan v/);
   });
 
@@ -57,7 +57,7 @@ describe('registrator', () => {
     [[], 'Missing required argument'],
     [['consul://a', 'consul://b'], 'Extra arguments'],
     [['-frob', 'consul://a'], 'flag provided but not defined: -frob'],
-  ])('%j is a wrong command line: usage, exit code 2', async (argv, message) => {
+  ])('%j prints the usage and exits with code 2', async (argv, message) => {
     const { exit, stdout, stderr } = await run(['registrator', ...argv]);
     expect({ exit, stdout }).toEqual({ exit: 2, stdout: '' });
     expect(stderr).toContain(message);
@@ -71,7 +71,7 @@ describe('registrator', () => {
     [['-on-exit=explode', 'consul://a'], '-on-exit must be one of leave, deregister, not "explode"'],
     [['etcd://a'], 'unrecognized backend: etcd://a'],
     [['nonsense'], 'unrecognized backend: nonsense'],
-  ])('%j is refused with exit code 1', async (argv, message) => {
+  ])('%j is rejected with exit code 1', async (argv, message) => {
     const { exit, stderr } = await run(['registrator', ...argv]);
     expect(stderr).toContain(message);
     expect(exit).toBe(1);
@@ -81,7 +81,7 @@ describe('registrator', () => {
     ['-deregister=sometimes', '-deregister must be "always"'],
     ['-naming=x', '-naming must be one of'],
     ['-tags={{.Nope', '-tags'],
-  ])('%s is refused once the engine is known', async (flag, message) => {
+  ])('%s is rejected after the engine is probed', async (flag, message) => {
     const { exit, stderr } = await run(['registrator', '-ip=10.0.0.1', flag, 'consul://127.0.0.1:1'], {
       env: { DOCKER_HOST: await fakeEngine() },
     });
@@ -89,7 +89,7 @@ describe('registrator', () => {
     expect(exit).toBe(1);
   });
 
-  test('an agent that cannot be reached: exit code 1 after the attempts asked for', async () => {
+  test('exits with code 1 if the agent is still unreachable after the configured attempts', async () => {
     const agent = await fakeAgent({ 'GET /v1/status/leader': { status: 500, text: 'No known Consul servers' } });
     closers.push(() => agent.close());
     const { exit, stderr } = await run(
@@ -103,7 +103,7 @@ describe('registrator', () => {
 });
 
 describe('registrator explain', () => {
-  test('says for a container what is registered, where each part comes from, and what is left out', async () => {
+  test("shows a container's registered services and skipped ports", async () => {
     const env = { DOCKER_HOST: await fakeEngine() };
     const { exit, stdout } = await run(['registrator', 'explain', '-ip=10.0.0.1', '-hostname=h', 'web1'], { env });
     expect(exit).toBe(0);
@@ -112,7 +112,7 @@ describe('registrator explain', () => {
     expect(stdout).toMatch(/443\/tcp not registered/);
   });
 
-  test('as JSON, all containers', async () => {
+  test('lists all containers as JSON', async () => {
     const env = { DOCKER_HOST: await fakeEngine() };
     const { stdout } = await run(['registrator', 'explain', '-format=json', '-ip=10.0.0.1', '-hostname=h'], { env });
     expect(JSON.parse(stdout)).toMatchObject({
@@ -128,7 +128,7 @@ describe('registrator explain', () => {
   });
 });
 
-describe('registrator explain beside an agent', () => {
+describe('registrator explain with a running agent', () => {
   const settings = { ...registratorConfig({}, false, () => 0), internal: true, nameFrom: 'orchestrator' };
   const told = {
     name: 'web1',
@@ -151,11 +151,11 @@ describe('registrator explain beside an agent', () => {
     return agent;
   }
 
-  test('tells what the agent does, by its settings and not by the defaults of a command line', async () => {
+  test("uses the agent's settings instead of the command line defaults", async () => {
     const agent = await agentWith({
       'GET /v1/agent/registrator/web1': { json: { settings, hostAddress: {}, engines: [engineOf(told)] } },
     });
-    // No engine can be asked here: everything comes from the agent.
+    // The engine is unreachable, so all data must come from the agent.
     const env = { DOCKER_HOST: 'unix:///nonexistent/docker.sock' };
     const { exit, stdout } = await agent.run(['registrator', 'explain', 'web1'], { env });
     expect(exit).toBe(0);
@@ -172,29 +172,29 @@ describe('registrator explain beside an agent', () => {
   });
 
   test.each<[string, Parameters<typeof fakeAgent>[0], string]>([
-    ['has no such answer, as Consul', {}, 'is another program or version and cannot tell'],
+    ['lacks the endpoint, like Consul', {}, 'is another program or version and cannot tell'],
     [
       'registers no containers',
       { 'GET /v1/agent/registrator/web1': { json: { settings, hostAddress: {}, engines: [] } } },
       'registers no containers',
     ],
     [
-      'wants a token',
+      'requires a token',
       { 'GET /v1/agent/registrator/web1': { status: 403, text: 'Permission denied' } },
       'refuses to tell: Permission denied',
     ],
-  ])('derives it, and says so, when the agent %s', async (_title, answers, because) => {
+  ])('computes the result locally and states why when the agent %s', async (_title, answers, because) => {
     const agent = await agentWith(answers);
     const env = { DOCKER_HOST: await fakeEngine() };
     const { exit, stdout } = await agent.run(['registrator', 'explain', 'web1'], { env });
     expect(exit).toBe(0);
     expect(stdout).toContain('What a registrator with these flags would do (the agent at ');
     expect(stdout).toContain(because);
-    // What becomes of it depends on whether these tests run in a container themselves.
+    // The rest of the output depends on whether the tests themselves run in a container.
     expect(stdout).toContain('port 80/tcp ');
   });
 
-  test('derives it without an agent, and with flags of the registrator', async () => {
+  test('computes the result locally without an agent or when registrator flags are given', async () => {
     const env = { DOCKER_HOST: await fakeEngine(), CONSUL_HTTP_ADDR: nobody };
     expect((await run(['registrator', 'explain', 'web1'], { env })).stdout).toContain('no agent answers at unix://');
     const agent = await agentWith({});
@@ -205,7 +205,7 @@ describe('registrator explain beside an agent', () => {
     expect(agent.asked).toEqual([]);
   });
 
-  test('a container that the agent does not know is an error that names the agent', async () => {
+  test("a container that is unknown to the agent gives an error with the agent's address", async () => {
     const agent = await agentWith({
       'GET /v1/agent/registrator/nope': { status: 404, text: 'No such container: nope' },
     });
@@ -215,7 +215,7 @@ describe('registrator explain beside an agent', () => {
 });
 
 describe('doctor', () => {
-  test('prints the report, as JSON when asked to', async () => {
+  test('prints the report as text or JSON', async () => {
     const env = { DOCKER_HOST: await fakeEngine(), CONSUL_HTTP_ADDR: nobody };
     const pretty = await run(['doctor', '-metadata=never', '-advertise=10.0.0.1'], { env });
     expect(pretty.exit).toBe(0);
@@ -228,7 +228,7 @@ describe('doctor', () => {
     });
   });
 
-  test('asks the agent here who is in the pool: what only matters to other hosts is left out when there are none', async () => {
+  test('queries the local agent and counts the pool members on other hosts', async () => {
     const env = { DOCKER_HOST: await fakeEngine() };
     const pool = async (...addresses: readonly string[]): Promise<string> => {
       const members = addresses.map((Addr, i) => ({ Name: `m${i}`, Addr, Port: 8301, Tags: {}, Status: 1 }));
@@ -240,7 +240,7 @@ describe('doctor', () => {
     expect(await pool('127.0.0.1', '203.0.113.9')).toContain('2 members in its pool, 1 on other hosts\n');
   });
 
-  test('refuses a DOCKER_HOST that means nothing', async () => {
+  test('rejects an invalid DOCKER_HOST', async () => {
     const { exit, stderr } = await run(['doctor'], {
       env: { DOCKER_HOST: '/run/docker.sock', CONSUL_HTTP_ADDR: nobody },
     });

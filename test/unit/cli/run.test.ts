@@ -1,4 +1,4 @@
-// The front of the program: commands, help, wrong flags, exit codes.
+// Tests command dispatch, help, invalid flags and exit codes.
 import { describe, expect, test } from 'vitest';
 import { completionNodes, findCommand } from '../../../src/cli/command-table.ts';
 import { agentFlags, FlagError } from '../../../src/config/index.ts';
@@ -14,7 +14,7 @@ describe('help', () => {
     }
   });
 
-  test('of a group lists its commands', async () => {
+  test('for a group lists its commands', async () => {
     const { exit, stdout } = await run(['kv', '-h']);
     expect(exit).toBe(0);
     expect(stdout).toMatch(/^Usage: portolan kv <subcommand> \[options\] \[args\]\n/);
@@ -27,12 +27,12 @@ describe('help', () => {
     ]);
   });
 
-  test('is given wherever it is asked for, but not behind --', async () => {
+  test('is printed for -h at any position before --', async () => {
     expect((await run(['kv', 'put', 'key', 'value', '-h'])).stdout).toMatch(/^Usage: portolan kv put /);
     expect((await run(['kv', 'get', '--', '-h', 'x'])).stderr).toBe('Error! Too many arguments (expected 1, got 2)\n');
   });
 
-  test('names every flag of the command and fits on a terminal', async () => {
+  test("lists the command's flags and fits in 80 columns", async () => {
     const { stdout } = await run(['kv', 'get', '-h']);
     for (const flag of ['http-addr', 'token-file', 'datacenter', 'stale', 'recurse', 'separator']) {
       expect(stdout).toMatch(new RegExp(`^  -${flag}\\b`, 'm'));
@@ -41,41 +41,44 @@ describe('help', () => {
   });
 });
 
-describe('an example', () => {
+describe('the example in the help', () => {
   const commands = completionNodes().flatMap(({ name }) => {
     const found = findCommand(name.split(' '));
     return found.kind === 'command' ? [found.command] : [];
   });
 
-  test.each(commands.map(({ name, help, flags }) => ({ name, help, flags })))('of $name', ({ name, help, flags }) => {
-    const [, line = ''] = /^Example:\n\n {2}portolan (.*)$/m.exec(help) ?? [];
-    const found = findCommand(line.split(' '));
-    expect(found.kind === 'command' && found.command.name).toBe(name);
-    const known = flags.map((flag) => flag.name);
-    for (const [, flag] of line.matchAll(/ -([a-z][\w-]*)/g)) expect(known).toContain(flag);
-  });
+  test.each(commands.map(({ name, help, flags }) => ({ name, help, flags })))(
+    'for $name uses that command and valid flags',
+    ({ name, help, flags }) => {
+      const [, line = ''] = /^Example:\n\n {2}portolan (.*)$/m.exec(help) ?? [];
+      const found = findCommand(line.split(' '));
+      expect(found.kind === 'command' && found.command.name).toBe(name);
+      const known = flags.map((flag) => flag.name);
+      for (const [, flag] of line.matchAll(/ -([a-z][\w-]*)/g)) expect(known).toContain(flag);
+    },
+  );
 
-  test('and a command of its own flags stand before those of the connection', async () => {
+  test("comes first, followed by the command's flags and then the connection flags", async () => {
     const { stdout } = await run(['members', '-h']);
     expect(stdout.indexOf('  -wan')).toBeLessThan(stdout.indexOf('  -http-addr'));
     expect(stdout.indexOf('Example:')).toBeLessThan(stdout.indexOf('Options:'));
   });
 });
 
-describe('a wrong command line', () => {
+describe('an invalid command line', () => {
   test.each([
     [['members', '-frob'], 'flag provided but not defined: -frob'],
     [['members', '-wan=maybe'], 'invalid boolean value "maybe" for -wan'],
     [['members', '-status'], 'flag needs an argument: -status'],
     [['catalog', 'nodes', '-node-meta=x'], 'invalid value "x" for flag -node-meta'],
-  ])('%j: Go says so, then the usage, exit code 1', async (argv, message) => {
+  ])("%j prints Go's message and the usage, and exits with code 1", async (argv, message) => {
     const { exit, stdout, stderr } = await run(argv);
     expect({ exit, stdout }).toEqual({ exit: 1, stdout: '' });
     expect(stderr.split('\n')[0]).toContain(message);
     expect(stderr).toContain('\nUsage:\n');
   });
 
-  test('an address nobody understands', async () => {
+  test('with an unknown address scheme prints an error', async () => {
     expect(await run(['members', '-http-addr=ftp://x'])).toEqual({
       exit: 1,
       stdout: '',
@@ -85,7 +88,7 @@ describe('a wrong command line', () => {
 });
 
 describe('agent', () => {
-  test('gets its words untouched and decides the exit code', async () => {
+  test('receives its arguments unchanged and determines the exit code', async () => {
     const seen: (readonly string[])[] = [];
     const runAgent = async (argv: readonly string[]): Promise<number> => {
       seen.push(argv);
@@ -95,16 +98,16 @@ describe('agent', () => {
     expect({ exit, seen }).toEqual({ exit: 3, seen: [['-dev', '-node', 'n']] });
   });
 
-  test('has help that names every flag', async () => {
+  test('has help that lists every flag', async () => {
     const { exit, stdout } = await run(['agent', '-dev', '-h']);
     expect(exit).toBe(0);
     const names = [...stdout.matchAll(/^ {2}-([\w-]+)/gm)].map(([, name = '']) => name);
     expect([...names].sort()).toEqual(Object.keys(agentFlags).sort());
-    // What a first start needs is seen first.
+    // The flags for a first start are listed first.
     expect(names.slice(0, 2)).toEqual(['dev', 'data-dir']);
   });
 
-  test('that cannot read its flags prints the usage', async () => {
+  test('prints the usage for invalid flags', async () => {
     const runAgent = async (): Promise<number> => {
       throw new FlagError('flag provided but not defined: -frob');
     };
@@ -114,7 +117,7 @@ describe('agent', () => {
   });
 });
 
-test('version names the build when it is known', async () => {
+test('version prints the revision when it is known', async () => {
   const dependencies = { ...testDependencies, version: { version: '1.2.3', revision: 'abcdef12', consul: '1.8.7' } };
   expect((await run(['version'], { dependencies })).stdout.split('\n').slice(0, 3)).toEqual([
     'Portolan v1.2.3',

@@ -1,4 +1,4 @@
-// What a mistyped word may have meant.
+// Tests the suggestions for mistyped words.
 import { expect, test } from 'vitest';
 import { suggestion } from '../../../src/cli/suggest-command.ts';
 import { editDistance } from '../../../src/lib/index.ts';
@@ -22,11 +22,11 @@ test.each([
   ['zzz', undefined],
   ['kw', 'kv'],
   ['k', undefined],
-])('%s may have meant %s', (word, meant) => {
+])('the suggestion for %s is %s', (word, meant) => {
   expect(suggestion(word, ['kv', 'members', 'monitor'])).toBe(meant);
 });
 
-test('the command line tells of it after the list, with the exit code as ever', async () => {
+test('the suggestion is printed after the command list and does not change the exit code', async () => {
   const mistyped = await run(['memebrs']);
   expect(mistyped).toMatchObject({ exit: 127, stdout: '' });
   expect(mistyped.stderr).toMatch(/\n\nDid you mean "portolan members"\?\n$/);

@@ -1,9 +1,9 @@
-// Tables, wrapping and colours.
+// Tests tables, wrapping and colours.
 import { describe, expect, test } from 'vitest';
 import { formatTable, paint, wrap } from '../../../src/cli/terminal-text.ts';
 
 describe('a table', () => {
-  test('has columns as wide as their widest cell and nothing behind the last', () => {
+  test('has columns as wide as their widest cell and no padding after the last', () => {
     expect(
       formatTable([
         ['Node', 'ID', 'DC'],
@@ -25,7 +25,7 @@ describe('a table', () => {
   });
 });
 
-test('a paragraph breaks at 80 columns, indent included', () => {
+test('a paragraph wraps at 80 columns, including the indentation', () => {
   const lines = wrap('word '.repeat(40).trim(), 6);
   expect(lines.join(' ').split(/\s+/).filter(Boolean)).toHaveLength(40);
   for (const line of lines) {

@@ -1,4 +1,4 @@
-// What `top` shows, and what keys do to it, without a terminal.
+// Tests the rendering and key handling of `top` without a terminal.
 import { describe, expect, test } from 'vitest';
 import { hostOf, marksFor, write } from '../../../src/cli/host-view/index.ts';
 import {
@@ -24,14 +24,14 @@ const shown = (state: TopState, options = narrow): string =>
   drawScreen(state, options)
     .map((line) => `${write(line, false)}\n`)
     .join('');
-/** The state after these keys, and what they asked for last. */
+/** Returns the state after these keys and the action of the last one. */
 function typed(state: TopState, ...keys: readonly string[]): ReturnType<typeof press> {
   return keys.reduce((before: ReturnType<typeof press>, key) => press(before.state, key), { state });
 }
 const after = (...keys: readonly string[]): TopState => typed(firstState(host), ...keys).state;
 
 describe('the screen', () => {
-  test('has the list above and the reasons of its selected line below', () => {
+  test('shows the list with the details of the selected row below it', () => {
     expect(`\n${shown(firstState(host))}`).toBe(`
 host-1   1 critical, 1 not registered, 3 passing                  live  14:45:40
 
@@ -60,7 +60,7 @@ j k move   enter why   l what happened   d dig   c curl   / find   ? keys   q
 `);
   });
 
-  test('has the reasons beside the list from 140 cells on', () => {
+  test('shows the details beside the list at a width of 140 cells or more', () => {
     expect(`\n${shown(after('j'), { ...narrow, columns: 140, rows: 14 })}`).toBe(`
 host-1   1 service is critical and 1 port is not registered. The other 3 pass.                                                live  14:45:40
 ──────────────────┬──────────────────────────────────────────────────────────────┬──────────────────────────────────────────────────────────
@@ -86,7 +86,7 @@ j k move   enter open   l what happened   d copy dig   c copy curl   e copy comp
     [139, 9],
     [20, 5],
     [1, 1],
-  ])('fills %i by %i cells and no more, whatever is shown', (columns, rows) => {
+  ])('fits exactly into %i by %i cells in every state', (columns, rows) => {
     const many = Array.from({ length: 200 }, (_, index) => ({
       ...sampleContainers[index % 4]!,
       name: `name-${index}`,
@@ -102,7 +102,7 @@ j k move   enter open   l what happened   d copy dig   c copy curl   e copy comp
     }
   });
 
-  test('keeps the selected line in sight in a long list', () => {
+  test('keeps the selected row visible in a long list', () => {
     const many = hostWith(
       Array.from({ length: 200 }, (_, index) => ({ name: `name-${index}`, services: [{ name: `s-${index}` }] })),
     );
@@ -111,26 +111,26 @@ j k move   enter open   l what happened   d copy dig   c copy curl   e copy comp
     }
   });
 
-  test('says since when the agent does not answer, and keeps what it said', () => {
+  test('shows since when the agent has been unreachable and keeps the last data', () => {
     const lost = { ...firstState(host), lost: { sinceMs: now - 5_000, isRefusal: false } };
     expect(shown(lost)).toContain('No answer since 14:45:35\n');
     expect(shown(lost)).toContain('(◆ web ');
     expect(shown(withHost(lost, host))).toContain('live  14:45:40\n');
   });
 
-  test('says when Docker does not answer', () => {
+  test('reports an unreachable Docker engine', () => {
     const silent = { ...hostWith([]), silent: ['Docker does not answer at unix:///run/docker.sock: connect ENOENT'] };
     expect(shown(firstState(silent))).toMatch(/^host-1.*\nDocker does not answer at unix:.* ENOENT\n/);
     expect(shown(firstState(silent))).not.toContain('docker run');
   });
 
-  test('says what to start before there is anything', () => {
+  test('suggests a first container when there is none', () => {
     expect(shown(firstState(hostWith([])))).toContain('docker run -d --name hello -p 8080:80 nginx');
   });
 });
 
 describe('keys', () => {
-  test('the selection stays with its line when the news move it', () => {
+  test('the selection follows its row when an update moves it', () => {
     const state = after('j', 'j', 'j');
     expect(state.selected).toBe('edge');
     const healthy = sampleContainers.filter(({ name }) => name !== 'shop');
@@ -139,7 +139,7 @@ describe('keys', () => {
     expect(without.selected).toBe('mailer');
   });
 
-  test('enter gives the reasons the whole screen, in which j and k scroll as far as there is something', () => {
+  test('Enter opens the details full screen, where j and k scroll within the content', () => {
     const small = { ...narrow, rows: 8 };
     let { state } = typed(firstState(host), 'enter');
     expect(shown(state, small)).toMatch(/^host-1.*\n\nweb is critical since/);
@@ -150,7 +150,7 @@ describe('keys', () => {
     expect(shown(press(state, 'enter').state)).toContain('CONTAINER');
   });
 
-  test('l shows what happened, newest first', () => {
+  test('l shows the events, newest first', () => {
     expect(shown(after('l'))).toContain(`
 14:41:34  shop  web went from passing to critical
 14:41:20    db  started from postgres:16
@@ -158,7 +158,7 @@ describe('keys', () => {
     expect(shown(after('l', 'l'))).toContain('web is critical since');
   });
 
-  test('/ leaves the lines with these words; esc brings all back', () => {
+  test('/ filters the rows and Esc clears the filter', () => {
     const found = after('/', ...Array.from('public 443'));
     expect(shown(found)).toContain('>      edge   443 (● edge-443');
     expect(shown(found)).not.toMatch(/edge-80|left out/);
@@ -174,25 +174,25 @@ describe('keys', () => {
     ['c', [], "curl '127.0.0.1:8500/v1/health/service/web?passing'"],
     ['e', ['j'], 'services:\n  worker:\n    ports: ["9000:9000"]'],
     ['e', ['j', 'j'], '--label SERVICE_NAME=mailer'],
-  ])('%s copies after %j', (key, before, text) => {
+  ])('%s copies the expected text after the keys %j', (key, before, text) => {
     const { state, deed } = typed(firstState(host), ...before, key);
     expect(deed).toEqual({ what: 'copy', text });
     expect(shown(state)).toContain(`\nCopied: ${text.replaceAll(/\n */g, ' ')}\n`);
     expect(shown(press(state, 'x').state)).not.toContain('Copied');
   });
 
-  test('of what is not registered there is nothing to ask', () => {
+  test('an unregistered row has no query to copy', () => {
     const { state, deed } = typed(firstState(host), 'j', 'd');
     expect(deed).toBeUndefined();
     expect(shown(state)).toContain('\nIt is no registered service, so there is nothing to ask\n');
   });
 
-  test('q and Ctrl-C end it, also while something is typed', () => {
+  test('q quits, and Ctrl-C also quits while a filter is being typed', () => {
     expect(typed(firstState(host), 'q').deed).toEqual({ what: 'quit' });
     expect(typed(firstState(host), '/', 'interrupt').deed).toEqual({ what: 'quit' });
   });
 
-  test('are read from what a terminal sends', () => {
+  test('terminal input is decoded into key names', () => {
     expect(keysOf('j\u001b[A\u001bOB\u001b[6~\r\u001b\u0003é\u007f')).toEqual([
       'j',
       'up',
@@ -204,12 +204,12 @@ describe('keys', () => {
       'é',
       'backspace',
     ]);
-    // Others than those that mean something here, as Ctrl-right.
+    // Unknown sequences, such as Ctrl-Right, are dropped.
     expect(keysOf('\u001b[1;5Cq')).toEqual(['q']);
   });
 });
 
-describe('the cluster', () => {
+describe('the cluster lists', () => {
   const whole = { Critical: 0, Warning: 0 };
   const cluster = {
     services: [
@@ -235,7 +235,7 @@ describe('the cluster', () => {
   const services = withCluster(after('s'), cluster);
   const small = { ...narrow, rows: 14 };
 
-  test('s lists its services, trouble first', () => {
+  test('s lists the services with problems first', () => {
     expect(`\n${shown(services, small)}`).toBe(`
 dc1   2 services: 1 critical, 1 passing                           live  14:45:40
 
@@ -254,7 +254,7 @@ j k move   enter why   d dig   c curl   s services   n nodes   esc this host   q
 `);
   });
 
-  test('n lists its nodes', () => {
+  test('n lists the nodes', () => {
     expect(shown(typed(services, 'n').state, small)).toContain(`
     NODE │  ADDRESS     HEALTH    SERVICES
 > host-2 (◆ 192.0.2.11  critical  web
@@ -262,17 +262,17 @@ j k move   enter why   d dig   c curl   s services   n nodes   esc this host   q
 `);
   });
 
-  test('esc, or the same key again, goes back to the host', () => {
+  test('Esc or the same key returns to the host list', () => {
     for (const key of ['esc', 's']) expect(typed(services, key).state.list).toBe('host');
   });
 
-  test('is no list of an agent that has none', () => {
+  test('an agent without cluster lists shows a note instead', () => {
     expect(shown(withCluster(after('s'), undefined))).toContain('(◆ web ');
     expect(shown(withCluster(after('s'), undefined))).toContain('\nThis agent has no lists of its cluster\n');
   });
 });
 
-test('only lines that changed are sent again', () => {
+test('only changed lines are redrawn', () => {
   const painter = new Painter();
   expect(painter.paint(['a', 'b', 'c'])).toBe('\u001b[1;1H\u001b[Ka\u001b[2;1H\u001b[Kb\u001b[3;1H\u001b[Kc');
   expect(painter.paint(['a', 'B', 'c'])).toBe('\u001b[2;1H\u001b[KB');

@@ -1,4 +1,4 @@
-// The live view against an agent whose host changes, on a terminal that remembers what it was sent.
+// Tests `top` with a simulated terminal against a fake agent whose host changes.
 import { afterEach, describe, expect, test } from 'vitest';
 import type { Terminal, TerminalEvents } from '../../../src/interfaces/index.ts';
 import { Screen } from '../../helpers/screen.ts';
@@ -15,7 +15,7 @@ const clusterAnswers: Readonly<Record<string, Answer>> = {
   [inState('warning')]: { json: [] },
 };
 
-/** An agent that answers blocking queries when its host has changed, and nobody while it is down. */
+/** A fake agent that releases blocking queries when its host changes, and drops connections while it is down. */
 class ChangingAgent {
   isDown = false;
   #answers: Readonly<Record<string, Answer>>;
@@ -90,7 +90,7 @@ async function start(): Promise<Session> {
 }
 
 describe('top', () => {
-  test('shows what changes, and ends with the screen given back', async () => {
+  test('shows changes and restores the terminal on exit', async () => {
     const session = await start();
     const { screen, events, outcome } = session;
     expect(screen.text).toContain('>      shop    80 (◆ web');
@@ -103,7 +103,7 @@ describe('top', () => {
     expect(session.isGivenBack).toBe(true);
   });
 
-  test('asks for the cluster only while it is shown', async () => {
+  test('queries the cluster only while a cluster list is shown', async () => {
     const { screen, events, outcome, asked } = await start();
     const questions = (): number => asked.filter(({ url }) => url.startsWith('/v1/internal/ui/summary')).length;
     expect(questions()).toBe(0);
@@ -116,22 +116,22 @@ describe('top', () => {
     expect(questions()).toBeGreaterThan(0);
   });
 
-  test('says when the agent is lost, and is live again by itself', async () => {
+  test('reports an unreachable agent and reconnects automatically', async () => {
     const { screen, events, outcome } = await start();
     agent!.change(sampleContainers, true);
-    await waitUntil('the loss', () => /No answer since \d\d:\d\d:\d\d$/m.test(screen.text));
+    await waitUntil('the connection error', () => /No answer since \d\d:\d\d:\d\d$/m.test(screen.text));
     expect(screen.text).toContain('(◆ web');
     agent!.change(sampleContainers);
-    await waitUntil('an answer', () => /live {2}\d\d:\d\d:\d\d$/m.test(screen.text));
+    await waitUntil('the reconnection', () => /live {2}\d\d:\d\d:\d\d$/m.test(screen.text));
     events.onEnd();
     expect((await outcome).exit).toBe(0);
   });
 
   test.each<[string, Partial<Terminal> | undefined, NodeJS.ProcessEnv]>([
     ['a pipe', undefined, {}],
-    ['a terminal without keys', { takeOver: undefined }, {}],
+    ['a terminal without keyboard input', { takeOver: undefined }, {}],
     ['a dumb terminal', {}, { TERM: 'dumb' }],
-  ])('on %s names the command for that', async (_title, part, env) => {
+  ])('on %s it fails and suggests ps', async (_title, part, env) => {
     const taken = { write: () => undefined, giveBack: () => undefined };
     const terminal = part && { size: () => ({ columns: 80, rows: 24 }), takeOver: () => taken, ...part };
     const { exit, stderr } = await run(['top'], { env, ...(terminal && { terminal }) });
@@ -141,7 +141,7 @@ describe('top', () => {
     ]);
   });
 
-  test('without an agent ends before it takes the screen', async () => {
+  test('exits before it takes over the terminal if the agent is unreachable', async () => {
     const terminal: Terminal = {
       size: () => ({ columns: 80, rows: 24 }),
       takeOver: () => {

@@ -1,4 +1,5 @@
-// `validate` finds what a start would refuse, and takes a part of a configuration by itself.
+// Checks that `validate` finds the errors that would stop an agent from starting, and that it accepts configuration
+// fragments.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,7 +18,7 @@ function validate(text: string): Promise<Outcome> {
   return run(['validate', join(dir, 'c.hcl')]);
 }
 
-describe('what a start would refuse', () => {
+describe('configurations that would fail at startup', () => {
   test.each([
     [
       'service {\n  name = "a"\n  check { http = "http://x" }\n}',
@@ -38,7 +39,7 @@ describe('what a start would refuse', () => {
   });
 });
 
-test('a part of a configuration is checked by itself, and told that it is one', async () => {
+test('a configuration fragment is validated on its own, with a note about the missing data_dir', async () => {
   expect(await validate('registrator { enabled = true deregister = "sometimes" }')).toMatchObject({
     exit: 1,
     stderr: expect.stringContaining('registrator.deregister cannot be "sometimes"') as string,
@@ -50,7 +51,7 @@ test('a part of a configuration is checked by itself, and told that it is one', 
   });
 });
 
-test('an unknown flag is answered with the nearest one, below the help', async () => {
+test('an unknown flag prints the usage and suggests the closest flag', async () => {
   const { stderr } = await run(['agent', '-http-prt=1'], { dependencies: { ...testDependencies, runAgent } });
   expect(stderr).toMatch(/^flag provided but not defined: -http-prt\nUsage:\n/);
   expect(stderr).toMatch(/Did you mean -http-port\?\n$/);

@@ -1,4 +1,4 @@
-// watch with a child: what the child is given, and what its end means.
+// Tests the input that `watch` passes to its child process and how it handles the child's exit.
 import type { ServerResponse } from 'node:http';
 import { expect, test } from 'vitest';
 import { fakeAgent } from './in-process.ts';
@@ -13,7 +13,7 @@ test.each([
   [['cat; echo " $CONSUL_INDEX"; exit 3'], '{"web":["a"],"api":[]}\n 7\n', 'exit status 3'],
   [['kill -9 $$'], '', 'signal: killed'],
   [['-shell=false', '/bin/false'], '', 'exit status 1'],
-])('a failing child ends it: %j', async (words, stdout, how) => {
+])('a failing child ends the watch: %j', async (words, stdout, how) => {
   const agent = await fakeAgent(answers);
   try {
     expect(await agent.run(['watch', '-type=services', ...words])).toEqual({
@@ -26,7 +26,7 @@ test.each([
   }
 });
 
-test('a question that the agent refuses ends it without a child', async () => {
+test('without a child, an error response ends the watch', async () => {
   const agent = await fakeAgent({
     'GET /v1/agent/self': { json: {} },
     'GET /v1/catalog/nodes': { status: 403, text: 'Permission denied' },

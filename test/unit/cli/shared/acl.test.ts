@@ -1,4 +1,4 @@
-// How the acl commands name, print and change what the API gives; whole conversations are replayed in test/golden.
+// Tests how the acl commands look up, print and update objects. Complete sessions are replayed in test/golden.
 import { afterEach, describe, expect, test } from 'vitest';
 import { CliError } from '../../../../src/cli/command.ts';
 import { formatAuthMethod } from '../../../../src/cli/commands/acl-auth-method.ts';
@@ -12,31 +12,31 @@ const id = (digit: string): string => '11111111-1111-1111-1111-111111111111'.rep
 const index = { CreateIndex: 5, ModifyIndex: 9 };
 
 describe('identities', () => {
-  test('of services: a name, and datacenters behind a colon', () => {
+  test('a service identity is a name with optional datacenters after a colon', () => {
     expect(parseServiceIdentities(['web', 'db:dc1,dc2'])).toEqual([
       { ServiceName: 'web' },
       { ServiceName: 'db', Datacenters: ['dc1', 'dc2'] },
     ]);
     expect(() => parseServiceIdentities(['a:b:c'])).toThrow('Malformed -service-identity argument: "a:b:c"');
   });
-  test('of nodes: a name and one datacenter', () => {
+  test('a node identity is a name and exactly one datacenter', () => {
     expect(parseNodeIdentities(['n1:dc1'])).toEqual([{ NodeName: 'n1', Datacenter: 'dc1' }]);
     for (const text of ['n1', 'a:b:c']) expect(() => parseNodeIdentities([text])).toThrow(CliError);
   });
 });
 
-test('what is merged is there once, by ID or name', () => {
+test('merging removes duplicates by ID or name', () => {
   const before = [{ ID: 'a', Name: 'one' }];
   const added = [{ Name: 'one' }, { ID: 'a' }, { Name: 'two' }];
   expect(mergeBy<{ ID?: string; Name?: string }>(before, added, ['ID', 'Name'])).toEqual([...before, { Name: 'two' }]);
 });
 
-test('times as Go prints them', () => {
+test('times are formatted as in Go', () => {
   expect(goTime('2026-11-20T09:55:02.054507717Z')).toBe('2026-11-20 09:55:02.054507717 +0000 UTC');
   expect(goTime('2026-11-20T09:55:02+01:00')).toBe('2026-11-20 09:55:02+01:00');
 });
 
-test('a token with everything', () => {
+test('a token is formatted with all its fields', () => {
   const token = {
     ...index,
     AccessorID: id('1'),
@@ -75,13 +75,13 @@ Rules:
 key "" {}`);
 });
 
-describe('of servers of newer versions', () => {
+describe('features of newer servers', () => {
   let agent: FakeAgent;
   afterEach(() => agent.close());
   const TemplatedPolicies = [{ TemplateName: 'builtin/service', TemplateVariables: { name: 'web' } }];
   const role = { ...index, ID: id('4'), Name: 'r', Description: '', TemplatedPolicies };
 
-  test('a token is made from a template, and shows it', async () => {
+  test('a token is created from a templated policy and shows it', async () => {
     agent = await fakeAgent({
       'PUT /v1/acl/token': {
         json: { ...index, AccessorID: id('1'), Description: '', Local: false, CreateTime: '', TemplatedPolicies },
@@ -95,14 +95,14 @@ describe('of servers of newer versions', () => {
     );
   });
 
-  test('a role keeps its templates when something else changes', async () => {
+  test('a role keeps its templated policies when another field changes', async () => {
     const path = `/v1/acl/role/${role.ID}`;
     agent = await fakeAgent({ [`GET ${path}`]: { json: role }, [`PUT ${path}`]: { json: role } });
     await agent.run(['acl', 'role', 'update', `-id=${role.ID}`, '-description=new']);
     expect(JSON.parse(agent.asked[1]!.body)).toMatchObject({ Description: 'new', TemplatedPolicies });
   });
 
-  test('a token is read with all that is behind it', async () => {
+  test("-expanded prints a token's policies and roles", async () => {
     const token = { ...index, AccessorID: id('1'), Description: '', Local: false, CreateTime: '' };
     const behind = {
       ExpandedPolicies: [{ ...index, ID: id('3'), Name: 'p', Description: '', Rules: 'acl = "read"' }],
@@ -120,7 +120,7 @@ describe('of servers of newer versions', () => {
     expect(JSON.parse(json.stdout)).toMatchObject(behind);
   });
 
-  test('templates are listed, explained and tried', async () => {
+  test('templated policies can be listed, read and previewed', async () => {
     const template = { TemplateName: 'builtin/node', Description: 'd', Schema: '{}', Template: 'node "{{.Name}}" {}' };
     agent = await fakeAgent({
       'GET /v1/acl/templated-policies': { json: { 'builtin/node': template, 'builtin/dns': template } },
@@ -136,7 +136,7 @@ describe('of servers of newer versions', () => {
   });
 });
 
-test('roles, auth methods and binding rules, with their indexes', () => {
+test('roles, auth methods and binding rules are formatted, optionally with their indexes', () => {
   expect(formatRole({ ...index, ID: 'i', Name: 'n', Description: '' }, true)).toBe(
     'ID:           i\nName:         n\nDescription:  \nCreate Index: 5\nModify Index: 9\n',
   );
@@ -165,7 +165,7 @@ describe('against an agent', () => {
   test.each([
     ['1111', 'Partial token ID is not unique'],
     ['9', 'No such token ID with prefix: 9'],
-  ])('the beginning %s of an ID: %s', async (text, problem) => {
+  ])('the ID prefix %s fails with: %s', async (text, problem) => {
     agent = await fakeAgent({ 'GET /v1/acl/tokens': { json: tokens } });
     expect(await agent.run(['acl', 'token', 'delete', `-id=${text}`])).toMatchObject({
       exit: 1,
@@ -173,7 +173,7 @@ describe('against an agent', () => {
     });
   });
 
-  test('an update replaces what is granted, and keeps what it is told to merge', async () => {
+  test('an update replaces the grants except those with a -merge flag', async () => {
     const before = {
       ...index,
       AccessorID: id('2'),
@@ -200,7 +200,7 @@ describe('against an agent', () => {
     });
   });
 
-  test('a lifetime is sent in nanoseconds, a lifetime of an auth method as text', async () => {
+  test("a token's TTL is sent in nanoseconds and an auth method's TTL as a string", async () => {
     agent = await fakeAgent({});
     await agent.run(['acl', 'token', 'create', '-policy-name=p', '-expires-ttl=90m']);
     expect(JSON.parse(agent.asked[0]!.body)).toMatchObject({ ExpirationTTL: 5_400_000_000_000 });
