@@ -1,4 +1,5 @@
-// What people come for: a container appears by itself, a failing one says why, one that is not registered says what to set.
+// Tests the main uses of the host page: new containers appear automatically, failing ones show why, and unregistered
+// ones show the setting to change.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,7 +13,7 @@ import { browserSkipReason, openBrowser, openPage } from './support.ts';
 
 const skip = (browserSkipReason() ?? engineSkipReason({ own: true }) ?? (await buildSkipReason())) !== undefined;
 
-describe.skipIf(skip)('the page of a host with containers', () => {
+describe.skipIf(skip)('host page with containers', () => {
   let build: BuildEngine;
   let engine: TestEngine;
   let agent: AgentProcess;
@@ -43,12 +44,12 @@ describe.skipIf(skip)('the page of a host with containers', () => {
     expect(complaints.splice(0)).toEqual([]);
   });
 
-  test('says what to type while there is nothing', async () => {
+  test('an empty host shows the command that starts a first container', async () => {
     await page.locator('main').getByText('No container publishes a port yet.').waitFor();
     await page.getByRole('button', { name: 'docker run -d --name hello -p 8080:80 nginx' }).waitFor();
   });
 
-  test('a container that starts appears by itself, with its address', async () => {
+  test('a started container appears automatically with its address', async () => {
     await engine.run('--name', 'shop', '-p', '8080:80', '-e', 'SERVICE_NAME=shop', '-e', 'SERVICE_TAGS=v2', 'acme/one');
     const row = page.getByRole('row').filter({ hasText: 'shop' });
     await row.getByText(`${engine.hostAddress}:8080`).waitFor();
@@ -56,7 +57,7 @@ describe.skipIf(skip)('the page of a host with containers', () => {
     await page.locator('main').getByText('Its one service passes.').waitFor();
   });
 
-  test('a service whose check fails says why, and each value where it comes from', async () => {
+  test('a failing service shows its check output and the source of each value', async () => {
     const check = ['-e', 'SERVICE_CHECK_DOCKER=echo no such shelf; exit 2', '-e', 'SERVICE_CHECK_INTERVAL=1s'];
     await engine.run('--name', 'stock', '-p', '8081:80', '-e', 'SERVICE_NAME=stock', ...check, 'acme/one');
     await page.getByText('1 service is critical').waitFor();
@@ -67,7 +68,7 @@ describe.skipIf(skip)('the page of a host with containers', () => {
     expect(page.url()).toContain('/containers/stock');
   });
 
-  test('a container that is not registered says what to set', async () => {
+  test('an unregistered container shows the setting that would register it', async () => {
     await engine.run('--name', 'worker', '--expose', '9000', 'acme/plain');
     await page.getByRole('row').filter({ hasText: 'worker' }).getByRole('link', { name: 'Not registered' }).click();
     const panel = page.getByRole('complementary', { name: 'Explanation' });
@@ -75,7 +76,7 @@ describe.skipIf(skip)('the page of a host with containers', () => {
     await panel.getByText('--publish 9000:9000').waitFor();
   });
 
-  test('on a phone, too, it says which port is meant', async () => {
+  test('the phone layout also shows which port is not registered', async () => {
     await engine.run('--name', 'depot', '-p', '8083:80', '--expose', '9001', 'acme/one');
     await page.setViewportSize({ width: 360, height: 760 });
     await page.goto(base);
@@ -85,7 +86,7 @@ describe.skipIf(skip)('the page of a host with containers', () => {
     await page.setViewportSize({ width: 1280, height: 720 });
   });
 
-  test('such a container is found by its name', async () => {
+  test('search finds an unregistered container by name', async () => {
     for (const name of ['operate', 'services']) {
       await page.goto(`${base}dc1/${name}`);
       await page.getByRole('heading', { level: 1 }).waitFor();
@@ -96,7 +97,7 @@ describe.skipIf(skip)('the page of a host with containers', () => {
     }
   });
 
-  test('a container that has gone is not taken for another', async () => {
+  test('the URL of a removed container does not select another container', async () => {
     await page.goto(`${base}dc1/nodes/${hostname()}/containers/yesterday`);
     const panel = page.getByRole('complementary', { name: 'Explanation' });
     await panel.getByRole('heading', { name: 'yesterday' }).waitFor();
@@ -104,7 +105,7 @@ describe.skipIf(skip)('the page of a host with containers', () => {
     await page.goto(base);
   });
 
-  test('copying the lines for its compose file registers it', async () => {
+  test('applying the copied Compose snippet registers the container', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'portolan-compose-'));
     const compose = (...args: readonly string[]): Promise<string> => build.cli(['compose', ...args], { cwd: folder });
     try {
@@ -132,7 +133,7 @@ describe.skipIf(skip)('the page of a host with containers', () => {
     }
   });
 
-  test('names, tags and outputs full of markup stay text', async () => {
+  test('HTML in names, tags and check output is rendered as text', async () => {
     const markup = '<img src=x onerror=alert(1)>';
     const definition = {
       Name: markup,
@@ -150,7 +151,7 @@ describe.skipIf(skip)('the page of a host with containers', () => {
     await agent.request('PUT', `/v1/agent/service/deregister/${encodeURIComponent(markup)}`);
   });
 
-  test('an agent that goes away is told, and what it said stays; it is live again by itself', async () => {
+  test('the page reports an unreachable agent, keeps its data and reconnects automatically', async () => {
     await agent.kill();
     await page.getByText('No answer since').waitFor();
     await page.getByRole('row').filter({ hasText: 'shop' }).waitFor();

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs what the browser suite needs, on Debian and as root: Chromium. Does nothing when it is there.
+# Installs Chromium for the browser tests unless it is already installed. Requires Debian and root.
 set -eu
 command -v chromium >/dev/null 2>&1 && exit 0
 [ "$(id -u)" = 0 ] || { echo "browser tests: missing chromium; run $0 as root" >&2; exit 1; }

@@ -1,4 +1,4 @@
-// What a page of somebody else can do with the agent through the browser of a visitor: nothing.
+// Checks that a third-party page cannot access the agent through a visitor's browser.
 import { createServer, type Server } from 'node:http';
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -6,10 +6,10 @@ import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { freePort } from '../helpers/free-ports.mjs';
 import { browserSkipReason, openBrowser } from './support.ts';
 
-/** Its DNS says this machine's address, once the page is there. */
+/** A host name that resolves to this machine, as it would after DNS rebinding. */
 const rebound = 'rebound.example.com';
 
-describe.skipIf(browserSkipReason() !== undefined)("somebody else's page", () => {
+describe.skipIf(browserSkipReason() !== undefined)('a third-party page', () => {
   let agent: AgentProcess;
   let browser: Browser;
   let stranger: Server;
@@ -35,7 +35,7 @@ describe.skipIf(browserSkipReason() !== undefined)("somebody else's page", () =>
     await agent?.close();
   });
 
-  /** What the page's own script gets, as a page may ask: with and without the browser's rules for other origins. */
+  /** Returns the results of reads and writes by a script on `page`, in both CORS and no-cors mode. */
   async function tryEverything(page: string, target: string): Promise<unknown> {
     const tab = await browser.newPage();
     try {
@@ -55,15 +55,15 @@ describe.skipIf(browserSkipReason() !== undefined)("somebody else's page", () =>
     }
   }
 
-  test('of another origin reads and writes nothing', async () => {
+  test('cannot read or write from another origin', async () => {
     const target = `http://127.0.0.1:${ports.http}`;
     const got = await tryEverything(`http://127.0.0.1:${strangerPort}/`, target);
-    // 0 is all that a page learns of an answer without the other origin's leave.
+    // An opaque no-cors response has status 0 and no body.
     expect(got).toEqual(['failed', [0, false], 'failed', [0, false]]);
     expect((await agent.request('GET', '/v1/kv/written')).status).toBe(404);
   });
 
-  test('whose name was made to lead here reads and writes nothing, and a person there reads why', async () => {
+  test('cannot read or write through DNS rebinding, and the error page explains why', async () => {
     const target = `http://${rebound}:${ports.http}`;
     expect(await tryEverything(`${target}/ui/`, target)).toEqual(Array.from({ length: 4 }, () => [403, false]));
     expect((await agent.request('GET', '/v1/kv/written')).status).toBe(404);

@@ -1,5 +1,5 @@
-// All pages without an engine: keys that two people edit, a token that may only read, thousands of services, the keyboard
-// alone, and what axe finds in light and dark.
+// Tests the pages without a Docker engine: concurrent KV edits, a read-only token, thousands of services, keyboard
+// navigation, and axe accessibility checks in light and dark mode.
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { Browser, Page } from 'playwright-core';
@@ -12,7 +12,7 @@ const master = '6f0c1c1e-3ba0-4a1c-9d5b-8d2a7c1a9b11';
 const acl = `acl { enabled = true default_policy = "deny" tokens { master = "${master}" } }`;
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 const manyServices = 10_000;
-/** As many as fit into one transaction with their node. */
+/** The number of services that fit into one transaction together with their node. */
 const servicesANode = 60;
 
 describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
@@ -59,13 +59,13 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     expect(complaints.splice(0)).toEqual([]);
   });
 
-  test('without a token the rule that is missing is named', async () => {
+  test('without a token, the page shows the required ACL rule', async () => {
     await page.goto(`${base}/ui/`);
     await page.getByText('Without a token you cannot').waitFor();
     await page.getByText('agent_prefix "" { policy = "read" }').waitFor();
   });
 
-  test('a token that may read sees the value, and what it would need to change it', async () => {
+  test('a read-only token shows the value and the rule required to change it', async () => {
     const rules = 'key_prefix "" { policy = "read" } agent_prefix "" { policy = "read" }';
     await api('PUT', '/v1/acl/policy', { Name: 'read-all', Rules: rules });
     const reader = (await api('PUT', '/v1/acl/token', {
@@ -82,7 +82,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     expect(await page.getByRole('button', { name: 'Save' }).count()).toBe(0);
   });
 
-  test('a key that somebody else changes meanwhile is not overwritten', async () => {
+  test('a concurrent change to a key is not overwritten', async () => {
     await signIn(master);
     await page.goto(`${base}/ui/dc1/kv/config/web/flags.json/edit`);
     const value = page.getByLabel('Value of flags.json');
@@ -94,12 +94,12 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await page.getByRole('button', { name: 'Save mine over it' }).click();
     await page.getByText('Somebody else changed it').waitFor({ state: 'detached' });
     expect(await api('GET', '/v1/kv/config/web/flags.json?raw')).toEqual({ banner: 'mine' });
-    // All 64 bits of the flags are still there.
+    // All 64 bits of the flags are preserved.
     const { text } = await agent.get('/v1/kv/config/web/flags.json?token=' + master);
     expect(text).toContain('"Flags": 18446744073709551615');
   });
 
-  test(`${manyServices} services: one is found, and only those in view are drawn`, async () => {
+  test(`with ${manyServices} services, the filter finds one and only visible rows are rendered`, async () => {
     for (let start = 0; start < manyServices; start += servicesANode) {
       const Node = start === 0 ? 'far' : `far-${start}`;
       const services = Array.from({ length: Math.min(servicesANode, manyServices - start) }, (_, index) => {
@@ -116,7 +116,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await page.getByText('10.9.9.9:1', { exact: true }).first().waitFor();
   });
 
-  test('a host with hundreds of services draws only those in view', async () => {
+  test('a host with hundreds of services renders only the visible rows', async () => {
     const ids = Array.from({ length: 300 }, (_, index) => `own-${index}`);
     for (const ID of ids) await api('PUT', '/v1/agent/service/register', { ID, Name: ID, Port: 1 });
     await signIn(master);
@@ -128,7 +128,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     for (const ID of ids) await api('PUT', `/v1/agent/service/deregister/${ID}`);
   });
 
-  test('a service without a container shows where it answers, and how to give it a check', async () => {
+  test('a service without a container shows its address and how to add a check', async () => {
     await api('PUT', '/v1/agent/service/register', { Name: 'byhand', Port: 4711 });
     await signIn(master);
     await page.setViewportSize({ width: 1200, height: 800 });
@@ -136,7 +136,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     const row = page.getByRole('row').filter({ hasText: 'byhand' });
     await row.getByText('127.0.0.1:4711').waitFor();
     await page.getByText('"http": "http://127.0.0.1:4711/health"').waitFor();
-    // The shoreline goes on below the last row as far as the land does.
+    // Below the last row, the divider extends as far as the left column.
     const shore = page.locator('.host .row.open > .name');
     const land = page.locator('.host .row.open > .land');
     expect((await shore.boundingBox())!.height).toBe((await land.boundingBox())!.height);
@@ -145,7 +145,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await api('PUT', '/v1/agent/service/deregister/byhand');
   });
 
-  test('a node without an agent says so, and what its services warn of', async () => {
+  test('a node without an agent is marked as such and shows the warnings of its services', async () => {
     await api('PUT', '/v1/catalog/register', {
       ...{ Node: 'reef', Address: '10.9.9.7', Service: { Service: 'gull', Port: 1 } },
       Check: { CheckID: 'c', Name: 'c', Status: 'warning', ServiceID: 'gull', Output: 'slow today' },
@@ -163,7 +163,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await api('PUT', '/v1/catalog/deregister', { Node: 'reef' });
   });
 
-  test('an instance that turns while somebody looks says since when', async () => {
+  test('an instance that changes state while the page is open shows the time since the change', async () => {
     const register = (Status: string): Promise<unknown> =>
       api('PUT', '/v1/catalog/register', {
         ...{ Node: 'turner', Address: '10.9.9.8', Service: { Service: 'tide', Port: 1 } },
@@ -181,10 +181,10 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await api('PUT', '/v1/catalog/deregister', { Node: 'turner' });
   });
 
-  test('what is typed right after / is in the field of the search', async () => {
+  test('text typed immediately after / goes into the search field', async () => {
     await page.goto(`${base}/ui/dc1/services`);
     await page.getByText('services pass').waitFor();
-    // The next key of somebody quick comes before anything is painted.
+    // A fast typist's next key event arrives before the next paint.
     const typedInto = await page.evaluate(`(async () => {
       document.body.dispatchEvent(new KeyboardEvent('keydown', { key: '/', bubbles: true }));
       const { port1, port2 } = new MessageChannel();
@@ -198,7 +198,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await page.keyboard.press('Escape');
   });
 
-  test('the keyboard alone finds a service and comes back', async () => {
+  test('a service can be found and revisited with the keyboard alone', async () => {
     await page.goto(`${base}/ui/dc1/services`);
     await page.getByText('services pass').waitFor();
     await page.keyboard.press('/');
@@ -212,7 +212,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await page.getByRole('heading', { name: 'svc-42', exact: true }).waitFor();
   });
 
-  test('from line to line of a host with j and Tab', async () => {
+  test('j and Tab move between the rows of a host', async () => {
     for (const Name of ['first', 'second', 'third']) await api('PUT', '/v1/agent/service/register', { Name });
     await signIn(master);
     await page.goto(`${base}/ui/`);
@@ -223,13 +223,13 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await page.keyboard.press('j');
     await page.keyboard.press('j');
     await expect.poll(() => hasFocus(1)).toBe(true);
-    // The address is between them, to be copied.
+    // The first Tab stops at the copy button of the address.
     await page.keyboard.press('Tab');
     await page.keyboard.press('Tab');
     await expect.poll(() => hasFocus(2)).toBe(true);
   });
 
-  test('an intention is written, changed and removed', async () => {
+  test('an intention can be created, changed and deleted', async () => {
     await page.goto(`${base}/ui/dc1/intentions/create`);
     await page.getByRole('button', { name: 'Create' }).click();
     await page.getByRole('link', { name: 'web', exact: true }).click();
@@ -242,14 +242,14 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await page.getByText('There is none yet.').waitFor();
   });
 
-  test('other datacenters are told apart by what is the matter with them', async () => {
+  test('each datacenter is listed with its own problem', async () => {
     const well = { Primary: false, Leader: 'a', Servers: 3, Healthy: 3, Error: '', Copies: [] };
     const roles = { What: 'ACL roles', LastSuccess: '2026-03-01T11:58:00Z', Error: 'No path to datacenter' };
     const all = [
       { ...well, Name: 'dc1', Copies: [roles, { ...roles, What: 'intentions', Error: '' }] },
       { ...well, Name: 'main', Primary: true, Leader: '', Servers: 0, Error: 'no answer within 2 s' },
     ];
-    // The tests below see them, too.
+    // This mock also applies to the following tests.
     await page.route('**/v1/internal/ui/datacenters', (route) => route.fulfill({ json: all }));
     await page.goto(`${base}/ui/dc1/operate`);
     await page.getByText('main does not answer: services there are not found.').waitFor();
@@ -258,7 +258,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await expect.poll(() => page.url()).toBe(`${base}/ui/main/operate`);
   });
 
-  test.each(['light', 'dark'] as const)('axe finds nothing serious, %s', async (colorScheme) => {
+  test.each(['light', 'dark'] as const)('axe finds no serious violations in %s mode', async (colorScheme) => {
     await page.emulateMedia({ colorScheme });
     const paths = [
       '',
@@ -271,7 +271,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     for (const path of [...paths, 'dc1/operate', 'dc1/acls/tokens', 'setting']) {
       await page.goto(`${base}/ui/${path}`);
       await page.locator('main h1').waitFor();
-      // The policy of the page forbids scripts from elsewhere, so the tool comes with the debugger's rights.
+      // The page's content security policy blocks external scripts, so axe is injected through the debugger.
       const problems = await page.evaluate(`${axe}; axe.run().then(({ violations }) => violations
         .filter(({ impact }) => impact === 'serious' || impact === 'critical')
         .map(({ id, nodes }) => id + ': ' + nodes.map(({ html }) => html.slice(0, 120)).join(' | ')))`);
@@ -279,7 +279,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     }
   });
 
-  test('a phone shows everything without scrolling sideways', async () => {
+  test('pages fit a phone screen without horizontal scrolling', async () => {
     await page.setViewportSize({ width: 360, height: 760 });
     for (const path of ['', 'dc1/services', 'dc1/nodes', 'dc1/kv/config/web/flags.json/edit', 'dc1/operate']) {
       await page.goto(`${base}/ui/${path}`);

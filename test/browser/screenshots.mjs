@@ -1,6 +1,6 @@
-// `npm run screenshots`: makes the pictures of the README, docs/screenshot-*.png, of a real run. Needs root, a Docker
-// engine's program and Chromium (test/engine/support/install.sh, test/browser/install.sh); the fonts of the picture are
-// those of packages fonts-inter and fonts-urw-base35 where they are installed.
+// `npm run screenshots` captures the README's images, docs/screenshot-*.png, from a real run. It requires root, a
+// Docker engine binary and Chromium (test/engine/support/install.sh, test/browser/install.sh). The images use the fonts
+// from the packages fonts-inter and fonts-urw-base35 if they are installed.
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -8,6 +8,6 @@ import { bundle, launch } from '../bench/support/launch.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 spawnSync(process.execPath, ['deploy/build/setup.mjs', '--build'], { cwd: root, stdio: 'inherit' });
-// Two folders deep, as the helpers expect it who look for dist/.
+// The output folder is two levels deep, because the test support code locates dist/ by a relative path.
 const out = join(root, '.cache', 'screenshots');
 launch(join(await bundle({ screenshots: 'test/browser/screenshots.ts' }, out), 'screenshots.mjs'));

@@ -1,11 +1,11 @@
-/** A host as people have them, with one service in trouble and one container that is not registered, as a picture. */
+/** Takes screenshots of a typical host with one failing service and one unregistered container. */
 import { startEngine } from '../engine/support/dockerd.ts';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { freePort } from '../helpers/free-ports.mjs';
 import { openBrowser } from './support.ts';
 
 const failing = 'echo "503 Service Unavailable: password authentication failed for user web"; exit 2';
-/** Name, image, published port, service, and what else is set; the oldest first. */
+/** The name, image, published port and environment variables of each container, oldest first. */
 const containers: readonly (readonly [name: string, image: string, port: string, ...more: string[]])[] = [
   ['sessions', 'cache:7', '6379:80', 'SERVICE_NAME=cache', 'SERVICE_CHECK_TCP=true'],
   ['edge', 'proxy:1.27', '8081:80', 'SERVICE_NAME=edge', 'SERVICE_TAGS=public', 'SERVICE_CHECK_TCP=true'],
@@ -14,10 +14,10 @@ const containers: readonly (readonly [name: string, image: string, port: string,
   ['mailer', 'mailer:0.8', '2525:80', 'SERVICE_NAME=mailer', 'SERVICE_CHECK_TCP=true'],
   ['shop', 'web:2.3', '8080:80', 'SERVICE_NAME=web', 'SERVICE_TAGS=v2,public', `SERVICE_CHECK_DOCKER=${failing}`],
 ];
-/** Long enough for every check to have run once, ms. */
+/** The time for every check to run at least once, in ms. */
 const settleMs = 12_000;
 const viewport = { width: 1440, height: 810 };
-/** Debian has no face of its own for `system-ui`; Inter is close to what other systems have. */
+/** Debian has no dedicated `system-ui` font. Inter is similar to the fonts of other systems. */
 const face = ':root { --sans: Inter, system-ui, sans-serif }';
 
 const engine = await startEngine();

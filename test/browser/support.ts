@@ -1,4 +1,4 @@
-/** A real Chromium on the built agent's pages. */
+/** Runs a real Chromium against the web UI of the built agent. */
 import { existsSync } from 'node:fs';
 import { type Browser, chromium, type Page } from 'playwright-core';
 
@@ -10,7 +10,9 @@ const places = [
 ];
 const executablePath = places.find((path) => path !== '' && existsSync(path));
 
-/** Why there can be no browser; undefined when there can. Throws with CI=true. */
+/**
+ * Returns why browser tests must be skipped, or undefined if they can run. With CI=true it throws instead of skipping.
+ */
 export function browserSkipReason(): string | undefined {
   if (executablePath !== undefined) return undefined;
   const reason = 'no Chromium here; run test/browser/install.sh, or set CHROMIUM to its path';
@@ -19,7 +21,10 @@ export function browserSkipReason(): string | undefined {
   return reason;
 }
 
-/** A browser that asks nobody but the pages it is shown. @param names host names that lead to this machine */
+/**
+ * Launches a browser with background network requests disabled.
+ * @param names Host names that resolve to this machine.
+ */
 export function openBrowser(...names: readonly string[]): Promise<Browser> {
   return chromium.launch({
     executablePath: executablePath!,
@@ -34,7 +39,7 @@ export function openBrowser(...names: readonly string[]): Promise<Browser> {
   });
 }
 
-/** A page that fails the test for what its console or another origin says. */
+/** Opens a page and collects its console errors and requests to other hosts, so that tests can fail on them. */
 export async function openPage(
   browser: Browser,
   options: Parameters<Browser['newPage']>[0] = {},
@@ -43,14 +48,14 @@ export async function openPage(
   const complaints: string[] = [];
   page.on('pageerror', (error) => complaints.push(error.message));
   page.on('console', (message) => {
-    // The browser itself notes answers that are refusals; the page tells them in its own words.
+    // The browser logs every error response itself. The page handles those, so they are not failures.
     const isStatus = message.text().startsWith('Failed to load resource');
     if (message.type() === 'error' && !isStatus) complaints.push(message.text());
   });
   page.on('request', (request) => {
     const { protocol, hostname } = new URL(request.url());
     const isOwn = hostname === '127.0.0.1' || protocol === 'data:' || protocol === 'blob:';
-    if (!isOwn) complaints.push(`asked ${request.url()}`);
+    if (!isOwn) complaints.push(`requested ${request.url()}`);
   });
   return { page, complaints };
 }

@@ -11,18 +11,30 @@ const branch = (...Copies: ReturnType<typeof copy>[]): DatacenterView => ({ ...w
 const lost = 'No path to datacenter';
 
 test.each<[string, DatacenterView, object]>([
-  ['the primary', main, { state: 'passing', servers: '3 of 3', leader: 'a leads', copy: 'the primary', why: '' }],
-  ['a copy', branch(copy('roles'), copy('x')), { state: 'passing', copy: 'up to date with main' }],
-  ['one thing alone', branch(copy('roles')), { copy: /^roles up to date with main at \d\d:58:00$/ }],
-  ['one thing alone, old', branch(copy('roles', lost)), { copy: /^roles as of/ }],
-  ['part of it old', branch(copy('roles', lost), copy('x')), { state: 'warning', copy: /^roles as of/, why: lost }],
-  ['all of it old', branch(copy('roles', lost), copy('x', lost)), { copy: /^all as of/ }],
-  ['of unknown age', branch(copy('roles', lost, ''), copy('x')), { copy: 'roles may be old' }],
-  ['Consul', { ...well, Name: 'branch', Copies: null }, { state: 'passing', copy: 'not told by its servers' }],
-  ['a server ill', { ...main, Healthy: 2 }, { state: 'warning', servers: '2 of 3' }],
+  [
+    'the primary datacenter',
+    main,
+    { state: 'passing', servers: '3 of 3', leader: 'a leads', copy: 'the primary', why: '' },
+  ],
+  ['an up-to-date replica', branch(copy('roles'), copy('x')), { state: 'passing', copy: 'up to date with main' }],
+  ['a single replicated data type', branch(copy('roles')), { copy: /^roles up to date with main at \d\d:58:00$/ }],
+  ['a single replicated data type that is stale', branch(copy('roles', lost)), { copy: /^roles as of/ }],
+  ['partly stale data', branch(copy('roles', lost), copy('x')), { state: 'warning', copy: /^roles as of/, why: lost }],
+  ['entirely stale data', branch(copy('roles', lost), copy('x', lost)), { copy: /^all as of/ }],
+  ['stale data of unknown age', branch(copy('roles', lost, ''), copy('x')), { copy: 'roles may be old' }],
+  [
+    'Consul servers without replication status',
+    { ...well, Name: 'branch', Copies: null },
+    { state: 'passing', copy: 'not told by its servers' },
+  ],
+  ['an unhealthy server', { ...main, Healthy: 2 }, { state: 'warning', servers: '2 of 3' }],
   ['no leader', { ...main, Leader: '' }, { state: 'critical', leader: 'nobody leads' }],
-  ['silence', { ...main, Error: lost }, { state: 'critical', leader: 'does not answer', servers: '', why: lost }],
-])('%s', (_, view, expected) => {
+  [
+    'an unreachable datacenter',
+    { ...main, Error: lost },
+    { state: 'critical', leader: 'does not answer', servers: '', why: lost },
+  ],
+])('the row for %s', (_, view, expected) => {
   const [line] = datacenterLines([view, main], nowMs);
   for (const [key, value] of Object.entries(expected)) {
     const told = line![key as keyof typeof line];
@@ -31,13 +43,13 @@ test.each<[string, DatacenterView, object]>([
   }
 });
 
-test('an old copy is as old as its oldest part', () => {
+test('stale data is reported with the time of its oldest part', () => {
   const parts = [copy('roles', lost), copy('tokens', lost, '2026-03-01T11:00:00Z'), copy('x')];
   const time = clockOf(Date.parse('2026-03-01T11:00:00Z'), nowMs);
   expect(datacenterLines([main, branch(...parts)], nowMs)[1]!.copy).toBe(`roles and tokens as of ${time}`);
 });
 
-test('a sentence says what the matter is, and what it costs', () => {
+test('the summary states each problem and its consequence', () => {
   expect(datacentersInWords([main, branch(copy('roles'))])).toBe('All 2 answer.');
   expect(datacentersInWords([{ ...main, Error: lost }, branch(copy('roles', lost))])).toBe(
     'main does not answer: services there are not found. branch goes on with older policies and settings.',

@@ -33,7 +33,7 @@ const unpublished = {
   meant: false,
 };
 
-test('trouble stands first, then the newest, and the ports of a container together', () => {
+test("problems are sorted first, then the newest, and a container's ports stay together", () => {
   const view = hostView({
     containers: [
       container('old', { services: [service('old')] }),
@@ -64,16 +64,16 @@ test.each([
   ['TCP connect 10.0.0.1:80: Success', 'port answers'],
   ['\npong in 3 ms\nmore', 'pong in 3 ms'],
   ['', 'http check'],
-])('of what a check says, %j, a line shows %j', (Output, line) => {
+])('the check output %j is summarized as %j', (Output, line) => {
   expect(gist({ Output, Type: 'http' })).toBe(line);
 });
 
-test('lines to copy fit where the container comes from', () => {
+test('snippets use Compose or docker run syntax to match the container', () => {
   const plain = container('shop');
   const composed = container('x-shop-1', { compose: { project: 'x', service: 'shop' } });
   const label = { what: 'label', name: 'SERVICE_CHECK_HTTP', value: 'yes' } as const;
   expect(snippetOf(label, plain)).toBe('--label SERVICE_CHECK_HTTP=yes');
-  // YAML would take the word for a truth value.
+  // Without quotes, YAML would parse the value as a boolean.
   expect(snippetOf(label, composed)).toBe('services:\n  shop:\n    labels:\n      SERVICE_CHECK_HTTP: "yes"');
   expect(snippetOf({ ...label, value: "a b'c" }, plain)).toBe(String.raw`--label 'SERVICE_CHECK_HTTP=a b'\''c'`);
   const port = { what: 'port', name: '80/tcp', value: '8080' } as const;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { seenMax, Turned } from '../../../../src/ui/data/state-since.ts';
 
-test('an instance is as it is since it was seen to turn', () => {
+test("the time of an instance's last observed state change is returned", () => {
   const turned = new Turned();
   expect(turned.note('n1/web', 'passing', 1_000)).toBeUndefined();
   expect(turned.note('n1/web', 'passing', 2_000)).toBeUndefined();
@@ -11,7 +11,7 @@ test('an instance is as it is since it was seen to turn', () => {
   expect(turned.note('n1/web', 'passing', 10_000)).toBe(10_000);
 });
 
-test('what is remembered has a limit', () => {
+test('the number of tracked instances is limited', () => {
   const turned = new Turned();
   turned.note('first', 'passing', 0);
   for (let i = 0; i < seenMax; i++) turned.note(String(i), 'passing', 0);
