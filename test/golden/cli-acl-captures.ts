@@ -1,4 +1,4 @@
-// Recorded command lines of a server with ACLs and default deny, in the order in which they were recorded.
+// Lists the commands that were recorded against a server with ACLs and default deny, in recording order.
 const words = (text: string): string[] => text.trim().split(/\s+/);
 
 export const replayedWithAcls: readonly string[] = words(`
@@ -14,7 +14,7 @@ export const replayedWithAcls: readonly string[] = words(`
   acl-auth-method-list acl-binding-rule-list acl-translate-rules acl-set-agent-token
   members-token-file login-bad logout-none debug-noarchive`);
 
-/** Replayed by a test of its own. */
+/** This capture is replayed by a separate test. */
 export const coordinateCapture = 'rtt';
 
 export const aclCaptures: readonly string[] = [...replayedWithAcls, coordinateCapture];

@@ -1,5 +1,5 @@
-// Replays recorded command lines about access control with the built program, against an agent with ACLs and default
-// deny. Identifiers are made anew: those of our answers stand for the recorded ones in the command lines that follow.
+// Replays recorded ACL commands with the built program against an agent with ACLs and default deny. IDs differ in each
+// run, so the IDs from the actual output replace the recorded ones in later commands.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { coordinateCapture, replayedWithAcls } from './cli-acl-captures.ts';
 import { type Capture, readCapture } from './cli-capture.ts';
@@ -7,15 +7,15 @@ import { built, type Outcome, RecordedAgent, recordedOutcome, withoutVariance } 
 
 if (!built) console.log('golden/cli-acl: skipped, dist/portolan.js is not built (npm run build)');
 
-/** The slowest is `debug`, which records for 10 s. */
+/** The slowest command is `debug`, which records for 10 s. */
 const timeoutMs = 30_000;
 
 let agent: RecordedAgent;
-/** Recorded identifier → ours. */
+/** Maps each recorded ID to the actual ID. */
 const ours = new Map<string, string>();
 const identifiers = /<management token>|[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/g;
 
-/** The capture with our identifiers, whole or their first eight letters, in its command line. */
+/** Replaces the recorded IDs and their 8-character prefixes in the capture's command line with the actual ones. */
 function translated(capture: Capture): Capture {
   const translate = (word: string): string => {
     let result = word;
@@ -40,14 +40,17 @@ function learn(recorded: string, own: string): void {
   }
 }
 
-/** Tokens are listed by their random identifiers: by what they are instead. Ports of five digits widen a column. */
+/**
+ * Normalizes output for comparison. Tokens are sorted by content instead of by random ID, and padding is collapsed
+ * because five-digit ports widen a column.
+ */
 function comparable(name: string, outcome: Outcome): Outcome {
   if (name === 'members-token-file') return { ...outcome, stdout: outcome.stdout.replaceAll(/ {2,}/g, '  ') };
   if (name !== 'acl-token-list') return outcome;
   return { ...outcome, stdout: outcome.stdout.trimEnd().split('\n\n').toSorted().join('\n\n') };
 }
 
-describe.skipIf(!built)('as recorded, with access control', () => {
+describe.skipIf(!built)('recorded Consul commands with ACLs', () => {
   beforeAll(async () => {
     agent = await RecordedAgent.start({ acl: { enabled: true, default_policy: 'deny', tokens: {} } });
   }, timeoutMs);
@@ -65,8 +68,8 @@ describe.skipIf(!built)('as recorded, with access control', () => {
     timeoutMs,
   );
 
-  // Coordinates of this node come some time after its start; until then there is none to print.
-  test(`${coordinateCapture}: a time, or that there is none yet`, async () => {
+  // The node reports its coordinates some time after startup, so there may be none yet.
+  test(`${coordinateCapture}: prints a round-trip time or reports a missing coordinate`, async () => {
     const capture = readCapture(coordinateCapture);
     const { exit, stdout, stderr } = await agent.run(translated(capture));
     const figures = (text: string): string => withoutVariance(text).replace(/[\d.]+ ms/, 'N ms');

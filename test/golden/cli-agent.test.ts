@@ -1,6 +1,6 @@
-// Replays recorded command lines of the real program with the built program, against an agent of its own, with the
-// other two nodes of the recorded cluster registered as external ones. In the order of the recordings, for each finds
-// what those before it left. cli-acl.test.ts does the same with ACLs, cli-pool.test.ts with a pool of three.
+// Replays commands recorded from Consul with the built program against one agent. The other two nodes of the recorded
+// cluster are registered as external nodes. Commands run in recording order, because each depends on the state that the
+// previous ones left. cli-acl.test.ts does the same with ACLs, and cli-pool.test.ts with a three-member pool.
 import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { aclCaptures } from './cli-acl-captures.ts';
@@ -32,7 +32,7 @@ async function start(): Promise<void> {
       ...(i === 0 && { Service: { ID: 'edge-1', Service: 'edge', Address: '10.9.9.9', Port: 1 } }),
     });
   }
-  // The recordings lock and release this key; here it is only there.
+  // The recordings lock and release this key. Here it only has to exist.
   await agent.put('/v1/kv/app/lock', 3);
 }
 
@@ -85,28 +85,28 @@ const replayed = {
     members-status-none members-ssl members-https-addr monitor-bad-level force-leave-unknown reload`),
 } as const;
 
-/** Captures that are not replayed here, and why. */
+/** The captures that are not replayed, with the reason. */
 const outOfScope: Readonly<Record<string, string>> = {
-  'agent-bad-node-id': 'what it logs hangs on the program',
-  'agent-client-lifecycle': 'what it logs hangs on the program',
-  'agent-join-fails': 'what it logs hangs on the program',
-  'agent-retry-max': 'what it logs hangs on the program',
-  'agent-server-sigint': 'what it logs hangs on the program',
-  'agent-dev-json': 'what it logs hangs on the program',
-  'agent-bad-service': 'what it logs hangs on the program',
+  'agent-bad-node-id': 'the log output is specific to the implementation',
+  'agent-client-lifecycle': 'the log output is specific to the implementation',
+  'agent-join-fails': 'the log output is specific to the implementation',
+  'agent-retry-max': 'the log output is specific to the implementation',
+  'agent-server-sigint': 'the log output is specific to the implementation',
+  'agent-dev-json': 'the log output is specific to the implementation',
+  'agent-bad-service': 'the log output is specific to the implementation',
 };
 
-/** Replayed below by tests of their own. */
+/** These captures are replayed by separate tests below. */
 const special = words(`
   members members-detailed info-server leave lock-timeout catalog-nodes-near
   operator-raft-list-peers operator-raft-list-peers-stale tls-cert-create-server watch-checks watch-service
   snapshot-save snapshot-inspect snapshot-restore`);
-/** With a session of their own in place of the recorded one, in this order. */
+/** These captures are replayed in this order, with a new session in place of the recorded one. */
 const withSession = ['kv-put-acquire', 'kv-put-release', 'kv-put-release-again', 'kv-get-detailed-locked'];
-/** Replayed in cli.test.ts beside its list. */
+/** These captures are replayed by separate tests in cli.test.ts. */
 const otherForm = ['version', 'version-v', 'version-flag', 'version-json', 'double-dash-flag', 'keygen'];
 
-test('every recorded command line is replayed, or has a reason not to be', () => {
+test('every recorded command is replayed or has a documented reason not to be', () => {
   const all = readdirSync(captureDir).map((file) => file.replace(/\.txt$/, ''));
   const known = [
     ...Object.values(replayed).flat(),
@@ -121,7 +121,7 @@ test('every recorded command line is replayed, or has a reason not to be', () =>
   expect(known.toSorted()).toEqual(all.toSorted());
 });
 
-describe.skipIf(!built)('as recorded, with an agent', () => {
+describe.skipIf(!built)('recorded Consul commands with an agent', () => {
   beforeAll(start);
   afterAll(() => agent?.stop());
 
@@ -138,15 +138,16 @@ describe.skipIf(!built)('as recorded, with an agent', () => {
     test.each(names)('%s', replay);
   });
 
-  test('lock-timeout: while another holds the lock', async () => {
+  test('lock-timeout: times out while another session holds the lock', async () => {
     const { ID } = (await agent.put('/v1/session/create', {})) as { ID: string };
-    // The flags of a lock, as every client of the reference's library sets them.
+    // These are the lock flags that Consul's client library sets.
     await agent.put(`/v1/kv/locks/busy/.lock?acquire=${ID}&flags=3304740253564472344`, '');
     await replay('lock-timeout');
   });
 
-  // Nodes without coordinates come last, and this agent reports its own some time after its start.
-  test('catalog-nodes-near: the same nodes', async () => {
+  // The order is not compared, because nodes without coordinates sort last and this agent reports its coordinates some
+  // time after startup.
+  test('catalog-nodes-near: lists the same nodes', async () => {
     const capture = readCapture('catalog-nodes-near');
     const outcome = await agent.run(capture);
     const lines = (text: string): string[] => text.split('\n').toSorted();
@@ -157,10 +158,10 @@ describe.skipIf(!built)('as recorded, with an agent', () => {
     });
   });
 
-  // The other two members of the recording are missing, so are the tags of what a dev server does not do: bootstrap
-  // (it is elected by itself) and federation states. Ports of five digits widen a column.
+  // The other two recorded members are missing here. So are the tags for features that a dev server does not use:
+  // bootstrap (it elects itself) and federation states. Five-digit ports widen a column.
   test.each(['members', 'members-detailed', 'operator-raft-list-peers', 'operator-raft-list-peers-stale'])(
-    '%s: the line of this agent',
+    '%s: the row of this agent matches',
     async (name) => {
       const capture = readCapture(name);
       const outcome = await agent.run(capture);
@@ -175,16 +176,16 @@ describe.skipIf(!built)('as recorded, with an agent', () => {
     },
   );
 
-  test('info-server: the same sections and names', async () => {
+  test('info-server: has the same sections and keys', async () => {
     const capture = readCapture('info-server');
     const outcome = await agent.run(capture);
     const names = (text: string): string[] => text.split('\n').map((line) => line.replace(/ = .*$/, ''));
     expect(names(outcome.stdout)).toEqual(names(capture.stdout.text));
   });
 
-  // Which state it is, when and how large, is this agent's.
+  // The snapshot's ID, index and size are specific to this agent.
   test.each(['snapshot-save', 'snapshot-inspect', 'snapshot-restore'])(
-    '%s: the same but for its numbers',
+    '%s: matches except for numbers',
     async (name) => {
       const capture = readCapture(name);
       const { stdout, ...rest } = await agent.run(capture);
@@ -194,8 +195,8 @@ describe.skipIf(!built)('as recorded, with an agent', () => {
     },
   );
 
-  // The warning is ours.
-  test('tls-cert-create-server: the files are said', async () => {
+  // The wording of the warning is specific to Portolan.
+  test('tls-cert-create-server: prints the same file names', async () => {
     const capture = readCapture('tls-cert-create-server');
     const { stdout, ...rest } = await agent.run(capture);
     expect(rest).toEqual({ exit: 0, stderr: '' });
@@ -204,8 +205,8 @@ describe.skipIf(!built)('as recorded, with an agent', () => {
     expect(files.trimEnd()).toBe(capture.stdout.text.replace('<four-line warning omitted>\n', '').trimEnd());
   });
 
-  // The other two members and their health are missing.
-  test.each(['watch-checks', 'watch-service'])('%s: what concerns this node', async (name) => {
+  // The other two recorded members and their checks are missing here.
+  test.each(['watch-checks', 'watch-service'])('%s: the entries for this node match', async (name) => {
     const capture = readCapture(name);
     const { exit, stdout, stderr } = await agent.run(capture);
     expect({ exit, stderr }).toEqual({ exit: 0, stderr: '' });
@@ -218,7 +219,7 @@ describe.skipIf(!built)('as recorded, with an agent', () => {
     expect(ofThisNode(stdout)).toEqual(ofThisNode(recordedOutcome(capture).stdout));
   });
 
-  test('leave: the agent ends', async () => {
+  test('leave: the agent exits', async () => {
     const ended = new Promise((resolve) => agent.process.once('exit', resolve));
     const { argv: _, ...capture } = readCapture('leave');
     expect(await agent.run({ ...capture, argv: ['leave'] })).toEqual({

@@ -1,4 +1,4 @@
-// Reads the recorded command lines of test/fixtures/golden/cli: what was typed, and what came back on both streams.
+// Reads the captures in test/fixtures/golden/cli. Each one holds a command line with its stdout and stderr.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -32,11 +32,11 @@ export const withoutAgent: readonly string[] = `
 
 export interface Capture {
   readonly name: string;
-  /** Words after the program's name. */
+  /** The arguments after the program name. */
   readonly argv: readonly string[];
   readonly env: NodeJS.ProcessEnv;
   readonly stdin: string;
-  /** It was interrupted after this time, ms. */
+  /** The time after which the command was interrupted, in ms. */
   readonly interruptMs: number | undefined;
   readonly exit: number;
   readonly stdout: Recorded;
@@ -45,7 +45,7 @@ export interface Capture {
 
 export interface Recorded {
   readonly text: string;
-  /** The capture holds only the beginning; a usage text followed. */
+  /** Whether the capture omits a usage text that followed `text`. */
   readonly usageOmitted: boolean;
 }
 
@@ -71,13 +71,13 @@ export function readCapture(name: string): Capture {
   };
 }
 
-/** `SIGINT after 2s` */
+/** Parses `SIGINT after 2s`. */
 function interruptOf(text = ''): number | undefined {
   const seconds = /^SIGINT after (\d+)s$/.exec(text)?.[1];
   return seconds === undefined ? undefined : Number(seconds) * 1000;
 }
 
-/** The file format drops line feeds at the end of a stream; the byte count brings them back. */
+/** The file format drops trailing newlines, so they are restored from the byte count. */
 function recorded(text: string, bytes: number): Recorded {
   const cut = text.indexOf(omitted);
   if (cut !== -1) return { text: text.slice(0, cut), usageOmitted: true };
@@ -85,7 +85,7 @@ function recorded(text: string, bytes: number): Recorded {
   return { text: missing >= 0 ? text + '\n'.repeat(missing) : text.slice(0, missing), usageOmitted: false };
 }
 
-/** Splits as a shell does, single quotes only: that is all the captures use. */
+/** Splits a command line like a shell. Only single quotes are supported, because the captures use no others. */
 function splitWords(line: string): string[] {
   return [...line.matchAll(/(?:'[^']*'|<[^>]*>|[^\s'])+/g)].map(([word]) => word.replaceAll("'", ''));
 }

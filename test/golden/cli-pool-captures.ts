@@ -1,24 +1,24 @@
-// Recorded command lines that are about the members of a pool: a server srv-1 and the clients cli-1 and cli-2, at
-// 127.0.0.1 to 127.0.0.3. In the order of the recordings.
+// Lists the recorded commands that concern pool members, in recording order. The pool has the server srv-1 and the
+// clients cli-1 and cli-2, at 127.0.0.1 to 127.0.0.3.
 const words = (text: string): string[] => text.trim().split(/\s+/);
 
-/** With all three there. */
+/** The commands that run while all three members are alive. */
 export const together = words(`
   join join-bad join-mixed join-several join-wan members-env members-http-addr members-wan members-wan-on-client
   services-register-client keyring-on-client`);
 
-/** The order of the keys in force. */
+/** The steps of a key rotation, in order. */
 export const keyChanges = words(`
   keyring-list keyring-install-bad keyring-install keyring-list-two keyring-use keyring-list-primary
   keyring-remove-primary keyring-use-back keyring-remove keyring-list`);
 
-/** Compared by what is fixed in them. */
+/** The commands whose output is compared only in its stable parts. */
 export const roughly = words(`info-client exec-multi`);
 
-/** After cli-2 was killed: until which state of whom to wait, then what is typed. */
+/** The commands that run after cli-2 was killed. */
 export const failing = words(`
   members-failed force-leave members-after-force-leave force-leave-prune members-after-prune`);
-/** After cli-1, alive, was called gone; and after it left. */
+/** The commands that force-leave cli-1 while it is alive, and the one that runs after it has left. */
 export const leaving = words(`force-leave-alive members-after-force-leave-alive members-after-leave`);
 
 export const poolCaptures: readonly string[] = [

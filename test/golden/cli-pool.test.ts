@@ -1,4 +1,4 @@
-// Replays recorded command lines that need a pool of three, with the built program, on loopback.
+// Replays recorded commands that need a three-member pool, with the built program on loopback.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { readCapture } from './cli-capture.ts';
 import { failing, keyChanges, leaving, roughly, together } from './cli-pool-captures.ts';
@@ -6,19 +6,19 @@ import { built, type Outcome, RecordedAgent, recordedOutcome } from './recorded-
 
 if (!built) console.log('golden/cli-pool: skipped, dist/portolan.js is not built (npm run build)');
 
-/** The key that was in force in the recordings. */
+/** The gossip key that the recordings used. */
 const settings = { encrypt: 'cg8StVXbQJ0gPvMd9o7yrg==', disable_remote_exec: false };
-/** serf's states, as the API numbers them. */
+/** Serf's member states, as the API numbers them. */
 const status = { alive: 1, leaving: 2, left: 3, failed: 4 } as const;
 
-/** Ports of five digits widen columns; members of equal right answer in any order. */
+/** Normalizes output for comparison, because five-digit ports widen columns and members respond in any order. */
 const cells = ({ exit, stdout, stderr }: Outcome): object => ({
   exit,
   problems: stderr.split('\n').toSorted(),
   lines: stdout.split('\n').map((line) => line.split(/ {2,}/)),
 });
 
-describe.skipIf(!built)('as recorded, with a pool', () => {
+describe.skipIf(!built)('recorded Consul commands with a gossip pool', () => {
   let server: RecordedAgent;
   let first: RecordedAgent;
   let second: RecordedAgent;
@@ -41,24 +41,24 @@ describe.skipIf(!built)('as recorded, with a pool', () => {
 
   test.each(together)('%s', replay);
 
-  test('info-client: the same sections and names', async () => {
+  test('info-client: has the same sections and keys', async () => {
     const capture = readCapture(roughly[0]!);
     const names = (text: string): string[] => text.split('\n').map((line) => line.replace(/ = .*$/, ''));
     expect(names((await server.run(capture)).stdout)).toEqual(names(capture.stdout.text));
   });
 
-  test('exec-multi: the nodes in any order', async () => {
+  test('exec-multi: prints the same lines in any order', async () => {
     const capture = readCapture(roughly[1]!);
     const lines = (text: string): string[] => text.split('\n').toSorted();
     const { exit, stdout, stderr } = await server.run(capture);
     expect({ exit, stderr, lines: lines(stdout) }).toEqual({ exit: 0, stderr: '', lines: lines(capture.stdout.text) });
   });
 
-  test(`keys are changed: ${keyChanges.join(', ')}`, async () => {
+  test(`gossip keys are rotated: ${keyChanges.join(', ')}`, async () => {
     for (const name of keyChanges) await replay(name);
   });
 
-  test(`one that died is put away: ${failing.join(', ')}`, async () => {
+  test(`a failed member is force-left and pruned: ${failing.join(', ')}`, async () => {
     await second.stop();
     await untilIs('cli-2', status.failed);
     for (const name of failing) {
@@ -68,7 +68,7 @@ describe.skipIf(!built)('as recorded, with a pool', () => {
     }
   });
 
-  test(`one that lives is called gone, and goes: ${leaving.join(', ')}`, async () => {
+  test(`a live member is force-left and then leaves: ${leaving.join(', ')}`, async () => {
     const [call, after, gone] = leaving as [string, string, string];
     await replay(call);
     await replay(after);

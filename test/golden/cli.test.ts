@@ -1,5 +1,5 @@
-// Replays recorded command lines of the real program. Those here need no agent; cli-agent.test.ts replays the others.
-// What may differ: identifiers, times, indexes, hashes over them, and the program's own name.
+// Replays the commands recorded from Consul that need no agent. cli-agent.test.ts replays the others. Only IDs, times,
+// indexes, their hashes and the program name may differ.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -27,7 +27,7 @@ beforeAll(async () => {
 });
 afterAll(() => rmSync(dir, { recursive: true }));
 
-/** Names of files in the captures' folder; they stand in ours. */
+/** File names in the captures, which are mapped into the test's temporary folder. */
 const files = new Set(['dir', 'bad.json', 'nope', 'nope.json', 'web.json']);
 
 async function replay(capture: Capture): Promise<void> {
@@ -55,11 +55,11 @@ function expectStream(text: string, { text: recorded, usageOmitted }: Recorded):
   expect(text.length).toBeGreaterThan(expected.length);
 }
 
-describe('as recorded, without an agent', () => {
+describe('recorded Consul commands without an agent', () => {
   test.each(withoutAgent)('%s', (name) => replay(readCapture(name)));
 });
 
-describe('as recorded, but for the name and number of the program', () => {
+describe('recorded Consul commands, except for the program name and version', () => {
   test.each(['version', 'version-v', 'version-flag'])('%s', async (name) => {
     const { argv, stdout, exit } = readCapture(name);
     const outcome = await run(argv);
@@ -82,7 +82,7 @@ describe('as recorded, but for the name and number of the program', () => {
     expect(outcome.stdout.split('\n')[1]).toMatch(/^ {3}"Version"/);
   });
 
-  test('keygen: another key of the same form', async () => {
+  test('keygen: prints a new key in the same format', async () => {
     const { argv, stdout } = readCapture('keygen');
     const outcome = await run(argv);
     expect(outcome.stdout).toHaveLength(stdout.text.length);

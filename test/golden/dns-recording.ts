@@ -1,4 +1,4 @@
-// A recording of DNS answers, as far as the tests look into it.
+// The parts of a DNS recording that the tests read.
 export interface DnsStep {
   readonly path?: string;
   readonly body?: unknown;
@@ -9,7 +9,7 @@ export interface DnsCase {
   readonly id: string;
   readonly query: { readonly name?: string; readonly proto?: string };
   readonly before?: readonly DnsStep[];
-  /** Where Portolan's answer is another on purpose: how, and why. */
+  /** Describes how and why Portolan's response intentionally differs from the recording. */
   readonly ours?: { readonly about: string };
   readonly expect: { readonly noResponse?: boolean; readonly rcode?: string; readonly firstAnswerVaries?: boolean };
 }

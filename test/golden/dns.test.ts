@@ -1,4 +1,4 @@
-// Recorded DNS answers of the real program, replayed on UDP and TCP against dist/portolan.js.
+// Replays DNS queries recorded from Consul against dist/portolan.js, over UDP and TCP.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
@@ -6,7 +6,7 @@ import type { DnsRecording } from './dns-recording.ts';
 import { dnsFixtures, type DnsReplay, replayDns } from './dns-replay.ts';
 
 const binary = resolve(import.meta.dirname, '../../dist/portolan.js');
-/** Longest run of all recordings together (ms): an agent each. */
+/** The timeout for all recordings together, in ms. Each recording starts its own agent. */
 const replayTimeoutMs = 300_000;
 
 const recordings = readdirSync(dnsFixtures).map(
@@ -21,7 +21,7 @@ beforeAll(async () => {
 }, replayTimeoutMs);
 
 for (const { name, cases } of recordings) {
-  describe(`DNS answers as recorded: ${name}`, () => {
+  describe(`DNS responses match the recording: ${name}`, () => {
     test.each(cases)('$id', ({ id }) => {
       expect(replay.failure(name, id)).toBe('');
     });

@@ -1,4 +1,4 @@
-// Recorded HTTP conversations of the real program, replayed against dist/portolan.js: every header, status and body.
+// Replays HTTP exchanges recorded from Consul against dist/portolan.js, and compares every status, header and body.
 import { spawn } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,14 +11,14 @@ const binary = join(root, 'dist/portolan.js');
 
 const scenarios = readdirSync(join(fixtures, 'http')).map((file) => file.replace(/\.json$/, ''));
 
-/** Longest run of all scenarios together (ms); they wait for real checks and timeouts. */
+/** The timeout for all scenarios together, in ms. They wait for real checks and timeouts. */
 const replayTimeoutMs = 600_000;
 
 /** Each group of scenarios has its own agents and mostly waits. */
 const concurrentGroups = 3;
 
 let directory: string;
-/** What the runner says about each failed scenario. */
+/** The runner's output for each failed scenario. */
 const failures = new Map<string, string>();
 let summary = '';
 
@@ -74,7 +74,7 @@ function replay(): Promise<string> {
   });
 }
 
-describe('the HTTP API answers as recorded', () => {
+describe('HTTP responses match the recordings', () => {
   test.each(scenarios)('%s', (name) => {
     expect(failures.get(name) ?? '').toBe('');
   });

@@ -1,5 +1,5 @@
-// An agent as in the recordings, for the built program to be tried against: a server on free ports of loopback, a
-// folder with the files that command lines name, and the comparison with what was recorded.
+// Starts an agent that is configured like the recorded one, on free loopback ports and with a folder for the files that
+// commands refer to. It also normalizes output for comparison with the recordings.
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,10 +10,10 @@ import type { Capture } from './cli-capture.ts';
 export const program = resolve(import.meta.dirname, '../../dist/portolan.js');
 export const built = existsSync(program);
 
-/** Longest time until the agent leads, ms. */
+/** The timeout for the agent to become leader, in ms. */
 const startMs = 20_000;
 
-/** Ports of the recordings by name. */
+/** The ports that the recordings used. */
 const recordedPorts = { http: 8500, dns: 8600, server: 8300, serf_lan: 8301, serf_wan: 8302 } as const;
 
 export interface Outcome {
@@ -39,7 +39,7 @@ export class RecordedAgent {
     }
   }
 
-  /** Starts `srv-1`; resolves when it leads. */
+  /** Starts `srv-1` and resolves when it is the leader. */
   static async start(settings: Readonly<Record<string, unknown>>): Promise<RecordedAgent> {
     const dir = mkdtempSync(join(tmpdir(), 'portolan-cli-agent-'));
     const ports: Record<string, number> = { grpc: -1 };
@@ -60,7 +60,7 @@ export class RecordedAgent {
     return agent;
   }
 
-  /** Starts a client agent of this server's pool at another address, with the same ports; resolves when it knows the server. */
+  /** Starts a client agent with the same ports at another address, and resolves when it is in this server's catalog. */
   async startClient(
     node: string,
     address: string,
@@ -84,7 +84,7 @@ export class RecordedAgent {
     return agent;
   }
 
-  /** Resolves when the list of members here is as wanted. */
+  /** Resolves when this agent's member list satisfies the predicate. */
   untilMembers(
     holds: (members: readonly { readonly Name: string; readonly Status: number }[]) => boolean,
   ): Promise<void> {
@@ -106,7 +106,7 @@ export class RecordedAgent {
     return text === '' ? null : JSON.parse(text);
   }
 
-  /** Asks until `ready` holds; the time limit is only for a broken agent. */
+  /** Polls `path` until `ready` returns true. Only a broken agent reaches the timeout. */
   async #until(path: string, ready: (text: string) => boolean): Promise<void> {
     const deadline = Date.now() + startMs;
     for (;;) {
@@ -126,13 +126,13 @@ export class RecordedAgent {
     return this.#until('/v1/catalog/nodes', (text) => text.includes('srv-1'));
   }
 
-  /** Runs the command line of a capture in our folder; what varies is hidden in the outcome. */
+  /** Runs a capture's command in the agent's folder and masks the variable parts of the output. */
   async run(capture: Capture): Promise<Outcome> {
     const { raw: _, ...outcome } = await this.runRaw(capture);
     return outcome;
   }
 
-  /** {@link run}, with stdout as it was too. */
+  /** Like {@link run}, but also returns the unmodified stdout. */
   runRaw(capture: Capture): Promise<Outcome & { readonly raw: string }> {
     const here = (text: string): string => text.replace(/(127\.0\.0\.[1-3]):8500/, `$1:${this.#ports['http']}`);
     const named = Object.fromEntries(Object.entries(capture.env).map(([name, value]) => [name, here(value ?? '')]));
@@ -150,7 +150,7 @@ export class RecordedAgent {
             raw: stdout,
           }),
       );
-      // Who reads nothing may have ended by now.
+      // A command that does not read stdin may already have exited.
       child.stdin!.on('error', () => undefined);
       child.stdin!.end(capture.stdin);
       if (capture.interruptMs !== undefined) {
@@ -160,7 +160,7 @@ export class RecordedAgent {
     });
   }
 
-  /** Puts back the ports of the recordings, and hides what varies. */
+  /** Substitutes the recorded ports and masks the variable parts. */
   #asRecorded(text: string): string {
     let result = text;
     for (const [name, port] of Object.entries(recordedPorts)) {
@@ -179,14 +179,14 @@ export class RecordedAgent {
   }
 }
 
-/** What the capture holds, as {@link RecordedAgent.run} gives it. */
+/** Returns the capture's expected outcome, normalized like that of {@link RecordedAgent.run}. */
 export function recordedOutcome({ exit, stdout, stderr }: Capture): Outcome {
   return { exit, stdout: withoutVariance(stdout.text), stderr: withoutVariance(stderr.text) };
 }
 
 /**
- * Identifiers, times, indexes, hashes over them, and what a filter's parser would have liked instead (the reference's
- * hangs on its parser generator).
+ * Masks IDs, times, indexes, their hashes, and the expected-token list of filter syntax errors. In Consul that list
+ * depends on the parser generator.
  */
 export function withoutVariance(text: string): string {
   return text
