@@ -1,9 +1,9 @@
-// Blocks of commands of a page, each with what its mark says: an HTML comment on the line before, which no reader sees.
+// Extracts the command blocks of a Markdown page. An HTML comment on the line before each block specifies how it is tested.
 //
-//   <!-- run, prints: TEXT --> typed as it stands, beside `portolan agent -dev`
-//   <!-- run beside: … -->     the same beside this, with all other blocks of the page
-//   <!-- run for: 5 s -->      it would go on until somebody ends it
-//   <!-- run by: FILE -->      a test takes it from the page, or does the same where there is what it needs
+//   <!-- run, prints: TEXT --> The block runs as written against `portolan agent -dev` and must print TEXT.
+//   <!-- run beside: … -->     All blocks of the page run against this agent command instead.
+//   <!-- run for: 5 s -->      The block does not end by itself and is stopped after this time.
+//   <!-- run by: FILE -->      The test in FILE runs the block, or its equivalent, in the environment that it needs.
 //   <!-- not run: REASON -->
 const blocks =
   /^(?: *<!-- (run|not run)(?:,? (beside|for|by|prints))?(?:: (.*))? -->\n)?( *)```(?:sh|console)\n([^]*?)^ *```$/gm;

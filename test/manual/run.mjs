@@ -1,8 +1,8 @@
-// As a new user would: installs Portolan in every way, and types the commands of README and docs/, in empty folders and
-// without root. Started by root, it goes on as `nobody`, and the agents of the manual, which want their usual ports, get a
-// network of their own. Needs git, npm, dig and the npm registry.
-//
-// The blocks of a page share a shell, beside an agent; the mark before each says how it is run (blocks.mjs).
+// Tests the manual as a new user would. It installs Portolan by every method and runs the commands in the README and
+// docs/, in empty folders and without root. When started as root, it switches to the user `nobody` and runs the agents
+// in a separate network namespace, because they use the default ports. It requires git, npm, dig and the npm registry.
+// The blocks of one page share a shell and a running agent. The marker before each block specifies how it is run
+// (blocks.mjs).
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,10 +12,10 @@ import { fileURLToPath } from 'node:url';
 import { commandBlocks } from './blocks.mjs';
 
 const repository = fileURLToPath(new URL('../..', import.meta.url));
-/** User and group `nobody`. */
+/** The UID and GID of `nobody`. */
 const nobody = 65_534;
 const isRoot = process.getuid() === 0;
-/** Installing packages takes its time where many share a machine, ms. */
+/** The timeout of one step, in ms. Installing packages is slow on a shared machine. */
 const stepMsMax = 400_000;
 const startMsMax = 120_000;
 
@@ -28,16 +28,16 @@ const env = {
   PATH: `${join(prefix, 'bin')}:${process.env.PATH}`,
   LANG: 'C.UTF-8',
   npm_config_prefix: prefix,
-  // It would be looked for below the prefix, and with it how the registry is reached.
+  // npm would otherwise look for its global configuration, which holds the registry settings, below the new prefix.
   npm_config_globalconfig: spawnSync('npm', ['config', 'get', 'globalconfig'], { encoding: 'utf8' }).stdout.trim(),
   npm_config_update_notifier: 'false',
-  // Nobody's containers are touched.
+  // This keeps the agents away from any real containers.
   DOCKER_HOST: 'unix:///nonexistent/docker.sock',
 };
 
 const emptyFolder = (name) => mkdtempSync(join(home, `${name}-`));
 
-/** Runs a shell script as the ordinary user and tells how it went; what it wrote is shown when it fails. */
+/** Runs a shell script as the unprivileged user and prints the result. The script's output is shown on failure. */
 function step(what, script, { cwd = emptyFolder('step'), expected = /^/, prints = [] } = {}) {
   const started = Date.now();
   const { status, stdout, stderr } = spawnSync('sh', ['-ec', script], {
@@ -68,15 +68,15 @@ function installations() {
      npm install --ignore-scripts "./$tarball" && npx --no-install portolan version`,
     { expected: version },
   );
-  step('a tarball of a fresh clone has all to build from', `npm pack --dry-run ${clone} 2>&1`, {
+  step('a tarball of a fresh clone contains the build inputs', `npm pack --dry-run ${clone} 2>&1`, {
     expected: /deploy\/portolan\.cjs[^]*src\/main\.ts/,
   });
   step('npm uninstall -g', 'npm uninstall -g portolan && ! command -v portolan');
-  // What `npm start` does first. Below there may be no way to the registry.
-  step('packages and bundle of the checkout', 'node deploy/build/setup.mjs --build', { cwd: clone });
+  // This is the first step of `npm start`. It runs here because later steps may have no access to the registry.
+  step('install the packages and build the checkout', 'node deploy/build/setup.mjs --build', { cwd: clone });
 }
 
-/** Runs `command` beside `work`, once it answers. */
+/** Starts the agent `command`, runs `work` once the agent has a leader, and then stops the agent. */
 async function beside(command, cwd, work) {
   const agent = spawn('sh', ['-c', command], { cwd, env, detached: true, stdio: ['ignore', 'pipe', 'pipe'] });
   const said = [];
@@ -106,20 +106,20 @@ async function beside(command, cwd, work) {
 async function firstScreen() {
   const readme = readFileSync(join(clone, 'README.md'), 'utf8');
   const [{ code: start }, { code: then }] = commandBlocks(readme);
-  // There is no engine here, so nothing that a container would bring.
+  // There is no Docker engine here, so the commands that depend on a container are skipped.
   const commands = then
     .split('\n')
     .filter((line) => !/^(docker|dig) /.test(line))
     .join('\n');
   const folder = emptyFolder('first');
-  // As written, but with the packages that are there already.
+  // The commands run as written, except that the clone is copied to reuse its installed packages.
   const typed = start.replace('git clone <this repository> portolan', `cp -r ${clone} portolan`);
   await beside(typed, folder, () => {
     step('README: the first screen', commands, { cwd: join(folder, 'portolan'), expected: /container/i });
   });
 }
 
-/** By mark: what a shell gets to read. */
+/** `scripts` maps each marker to a function that returns the shell input for a block. */
 const asItStands = ({ code }) => code;
 const scripts = {
   'run prints': asItStands,

@@ -1,12 +1,12 @@
-// The architecture as a test: every import goes down or stays on its floor, no circle of folders or files,
-// doors only, and nothing that does I/O inside a pure folder.
+// Enforces the architecture. Imports go to the same or a lower layer, folders and files have no import cycles, other
+// folders are imported only through their index.ts, and pure folders do no I/O.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { describe, expect, test } from 'vitest';
 
 const src = resolve(import.meta.dirname, '../../src');
 
-/** Floor of each folder; `node` and `sim` stand beside the house. */
+/** The layer of each folder. `platform` is outside the layers. */
 const floors: Readonly<Record<string, number>> = {
   'main.ts': 6,
   cli: 6,
@@ -33,9 +33,9 @@ const floors: Readonly<Record<string, number>> = {
   lib: 0,
 };
 const beside = new Set(['platform']);
-/** Folders in which no socket, file, timer, global clock or global chance may appear. */
+/** The folders that must not use sockets, files, timers, the global clock or global randomness. */
 const pure = new Set(['gossip', 'raft', 'state', 'rpc', 'config', 'codec', 'model', 'interfaces', 'lib']);
-/** Files beside the folders' doors that may be imported from elsewhere, because they are doors of their own. */
+/** The composition root, which may import the platform implementations. */
 const compose = 'agent/composition-root.ts';
 
 interface Import {
@@ -70,7 +70,7 @@ const internal = imports
   .filter((edge) => edge.target.startsWith('.'))
   .map((edge) => ({ ...edge, to: relative(src, resolve(src, dirname(edge.file), edge.target)) }));
 
-/** One circle for every arrow that leads back to where one came from; each place is walked through once. */
+/** Returns one cycle for each back edge of a depth-first search, which visits each vertex once. */
 function circlesOf(graph: ReadonlyMap<string, ReadonlySet<string>>): string[] {
   const circles: string[] = [];
   const done = new Set<string>();
@@ -84,7 +84,7 @@ function circlesOf(graph: ReadonlyMap<string, ReadonlySet<string>>): string[] {
   return circles;
 }
 
-test('circles are found, also behind places that were walked through', () => {
+test('cycle detection finds all cycles, including those reached through visited vertices', () => {
   const graph = { a: ['b', 'e'], b: ['c'], c: ['d'], d: ['b'], e: ['c', 'e'] };
   expect(circlesOf(new Map(Object.entries(graph).map(([from, to]) => [from, new Set(to)])))).toEqual([
     'b → c → d → b',
@@ -93,19 +93,19 @@ test('circles are found, also behind places that were walked through', () => {
 });
 
 describe('the import graph', () => {
-  test('has sources to look at', () => {
+  test('is not empty', () => {
     expect(files.length).toBeGreaterThan(10);
     expect(internal.length).toBeGreaterThan(10);
   });
 
-  test('every folder has a floor', () => {
+  test('every folder is assigned to a layer', () => {
     const unknown = files
       .map((file) => folderOf(relative(src, file)))
       .filter((folder) => !(folder in floors) && !beside.has(folder));
     expect([...new Set(unknown)]).toEqual([]);
   });
 
-  test('no arrow points up', () => {
+  test('no import goes to a higher layer', () => {
     const up = internal.filter(({ file, to }) => {
       const from = floors[folderOf(file)];
       const target = floors[folderOf(to)];
@@ -114,7 +114,7 @@ describe('the import graph', () => {
     expect(up.map(({ file, to }) => `${file} → ${to}`)).toEqual([]);
   });
 
-  test('no circle between folders', () => {
+  test('there is no cycle between folders', () => {
     const graph = new Map<string, Set<string>>();
     for (const { file, to } of internal) {
       if (folderOf(file) === folderOf(to)) continue;
@@ -124,13 +124,13 @@ describe('the import graph', () => {
     expect(circlesOf(graph)).toEqual([]);
   });
 
-  test('no circle between files, imports of types included', () => {
+  test('there is no cycle between files, including type imports', () => {
     const graph = new Map<string, Set<string>>();
     for (const { file, to } of internal) graph.set(file, (graph.get(file) ?? new Set()).add(to));
     expect(circlesOf(graph)).toEqual([]);
   });
 
-  test('other folders are entered by their door', () => {
+  test('other folders are imported only through their index.ts', () => {
     const around = internal.filter(({ file, to }) => {
       if (folderOf(file) === folderOf(to)) return false;
       if (beside.has(folderOf(to)) || beside.has(folderOf(file))) return false;
@@ -139,7 +139,7 @@ describe('the import graph', () => {
     expect(around.map(({ file, to }) => `${file} → ${to}`)).toEqual([]);
   });
 
-  test('real and simulated ports are imported only where everything is put together', () => {
+  test('platform implementations are imported only by the composition root and the CLI', () => {
     const wrong = internal.filter(
       ({ file, to }) =>
         beside.has(folderOf(to)) &&
@@ -150,7 +150,7 @@ describe('the import graph', () => {
     expect(wrong.map(({ file, to }) => `${file} → ${to}`)).toEqual([]);
   });
 
-  test('pure folders do no I/O and read no global clock or chance', () => {
+  test('pure folders do no I/O and use no global clock or randomness', () => {
     const modules = imports.filter(
       ({ file, target }) =>
         pure.has(folderOf(file)) && target.startsWith('node:') && !['node:buffer', 'node:crypto'].includes(target),
@@ -169,7 +169,7 @@ describe('the import graph', () => {
   });
 });
 
-test('documents that comments refer to are in the project', () => {
+test('documents that comments refer to exist in the repository', () => {
   const root = resolve(src, '..');
   const missing = files.flatMap((file) =>
     [...readFileSync(file, 'utf8').matchAll(/[\w./-]+\.md\b/g)]

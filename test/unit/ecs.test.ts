@@ -1,4 +1,4 @@
-// The files in ecs/ agree with each other: what the template holds is what stands beside it.
+// Checks that the CloudFormation template in ecs/ matches the standalone files next to it.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -34,14 +34,14 @@ test("the template's user data ends with user-data.sh", () => {
   expect(parts.at(-1)).toBe(text('user-data.sh'));
 });
 
-test('user data is within the limit of EC2, 16 KB, with room for its settings', () => {
+test("the user data fits EC2's 16 KB limit with room for the settings", () => {
   expect(Buffer.byteLength(text('user-data.sh'))).toBeLessThan(12_000);
 });
 
 test.each([
   ['InstanceRole', 'the instance'],
   ['TaskRole', 'the task'],
-])('%s may do what iam-policy.json allows', (resource) => {
+])('%s has the permissions in iam-policy.json', (resource) => {
   const [{ PolicyDocument }] = properties(resource)['Policies'] as [{ readonly PolicyDocument: unknown }];
   const { Statement } = json('iam-policy.json') as { readonly Statement: readonly Readonly<Record<string, unknown>>[] };
   expect(PolicyDocument).toEqual({
@@ -50,7 +50,7 @@ test.each([
   });
 });
 
-/** Names with a capital letter are the same with a small one. */
+/** Lowercases the first letter of every key, which converts CloudFormation names to task definition names. */
 function asJson(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(asJson);
   if (typeof value !== 'object' || value === null) return value;
@@ -59,7 +59,7 @@ function asJson(value: unknown): unknown {
   );
 }
 
-test("the template's task is that of task-definition-host.json", () => {
+test("the template's task definition matches task-definition-host.json", () => {
   const file = json('task-definition-host.json') as Readonly<Record<string, unknown>>;
   const filled = JSON.stringify(asJson(without(properties('TaskDefinition'), 'Family', 'TaskRoleArn')))
     .replace('{"ref":"Image"}', '"portolan"')
@@ -70,7 +70,7 @@ test("the template's task is that of task-definition-host.json", () => {
   expect(JSON.parse(filled)).toEqual(without(file, 'family'));
 });
 
-test('the two task definitions differ in the network only', () => {
+test('the two task definitions differ only in networking', () => {
   interface Definition {
     readonly containerDefinitions: readonly [Readonly<Record<string, unknown>>];
   }
@@ -84,17 +84,18 @@ test('the two task definitions differ in the network only', () => {
   expect(strip('task-definition-bridge.json')).toEqual(strip('task-definition-host.json'));
 });
 
-test('any instance of a cluster takes the task', () => {
-  // ECS places tasks with such options only on instances whose agent was set up for them.
+test('the task can be placed on any instance of a cluster', () => {
+  // ECS places tasks with these options only on instances whose ECS agent is configured for them.
   expect(text('task-definition-host.json')).not.toContain('dockerSecurityOptions');
 });
 
-test('an instance that is busy keeps its agent', () => {
+test('the agent has enough CPU and health check tolerance to survive on a busy instance', () => {
   const { containerDefinitions } = json('task-definition-host.json') as {
     readonly containerDefinitions: readonly [{ readonly cpu: number; readonly healthCheck: object }];
   };
   const [{ cpu, healthCheck }] = containerDefinitions;
   expect(cpu).toBeGreaterThanOrEqual(128);
-  // The one question that the image answers without a start of Node, with time to spare: ECS ends what is unhealthy.
+  // ECS stops unhealthy tasks, so the check has a generous timeout and uses the only command that does not start
+  // Node.js.
   expect(healthCheck).toMatchObject({ command: ['CMD', 'portolan', 'health'], timeout: 30, retries: 5 });
 });

@@ -1,4 +1,4 @@
-// What package.json must have, and must not have, so that every way of installing gives the program.
+// Checks the properties of package.json that every installation method depends on.
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -15,19 +15,19 @@ const { bin, files, scripts, dependencies } = JSON.parse(
   readFileSync(resolve(root, 'package.json'), 'utf8'),
 ) as Package;
 
-test('npm prepares a git address with the one script that mends what it does under -g', () => {
-  // `build` makes npm install the clone itself first; more scripts of this kind would run on the way.
+test("an install from a git URL runs only the prepare script, which works around npm's behaviour with -g", () => {
+  // A `build` script makes npm run an install in the clone first, and any other of these scripts would run during it.
   const preparing = ['build', 'install', 'postinstall', 'preinstall', 'prepack', 'prepare'];
   expect(preparing.filter((name) => name in scripts)).toEqual(['build', 'prepare']);
   expect(scripts['prepare']).toBe('node deploy/build/prepare.mjs');
 });
 
-test('the command is there without a build, and what it builds from is in the package', () => {
+test('the executable exists without a build, and the package includes the sources to build from', () => {
   expect(existsSync(resolve(root, bin['portolan']!))).toBe(true);
   for (const name of ['deploy', 'dist', 'src', 'tsconfig.json']) expect(files).toContain(name);
 });
 
-test("the command starts without Node's loader of ES modules", () => {
+test('the executable starts without the ES module loader of Node.js', () => {
   const tell = 'process.on("exit", () => console.log(process.moduleLoadList.slice(before).join()))';
   const script = `const before = process.moduleLoadList.length; ${tell}; require('node:module').runMain()`;
   const said = execFileSync(process.execPath, ['-e', script, resolve(root, bin['portolan']!), 'version']).toString();

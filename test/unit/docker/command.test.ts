@@ -1,5 +1,5 @@
-// The command of the image and of hosts with systemd (docker/portolan.sh): what watches over a container asks it every few
-// seconds, and must not start a Node for each answer.
+// Tests the wrapper script for the image and for systemd hosts (docker/portolan.sh). Container health checks run it
+// every few seconds, so it must not start Node.js each time.
 import { execFile } from 'node:child_process';
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
@@ -26,7 +26,7 @@ beforeAll(async () => {
   );
   writeFileSync(join(dir, 'portolan.cjs'), '');
   program = `node ${dir}/portolan.cjs health`;
-  // Stands for Node: says how it was called.
+  // This fake `node` prints its arguments.
   writeFileSync(join(dir, 'node'), '#!/bin/sh\necho "node $*"\n');
   chmodSync(join(dir, 'node'), 0o755);
 });
@@ -36,7 +36,7 @@ afterAll(() => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-/** What it prints, with only these programs and our `node` on the path. */
+/** Runs the script with only the given tools and the fake `node` on the PATH, and returns its output. */
 function run(tools: Readonly<Record<string, string>>, args: readonly string[], env = {}): Promise<string> {
   const path = mkdtempSync(join(dir, 'path-'));
   for (const [name, program] of Object.entries({ ...tools, node: join(dir, 'node') })) {
@@ -51,13 +51,13 @@ function run(tools: Readonly<Record<string, string>>, args: readonly string[], e
 
 const busybox = ['/bin/busybox', '/usr/bin/busybox'].find((path) => existsSync(path));
 
-test('an agent that answers is healthy without a start of Node', async () => {
+test('a responding agent is reported healthy without starting Node.js', async () => {
   status = 301;
   expect(await run({ bash: '/bin/bash' }, ['health'])).toBe('The agent answers');
   if (busybox !== undefined) expect(await run({ nc: busybox }, ['health'])).toBe('The agent answers');
 });
 
-test('with -leader an agent is healthy when its cluster has one', async () => {
+test('with -leader, an agent is healthy if its cluster has a leader', async () => {
   status = 200;
   body = '"10.0.0.1:8300"';
   expect(await run({ bash: '/bin/bash' }, ['health', '-leader'])).toBe('Leader: 10.0.0.1:8300');
@@ -66,13 +66,13 @@ test('with -leader an agent is healthy when its cluster has one', async () => {
   expect(await run({ bash: '/bin/bash' }, ['health', '-leader'])).toBe(`${program} -leader`);
 });
 
-test('a program that was installed under the name of the first release is found', async ({ onTestFinished }) => {
+test("a program installed under the first release's file name is found", async ({ onTestFinished }) => {
   rmSync(join(dir, 'portolan.cjs'));
   onTestFinished(() => writeFileSync(join(dir, 'portolan.cjs'), ''));
   expect(await run({}, ['version'])).toBe(`node ${dir}/portolan.mjs version`);
 });
 
-test('whatever is not a plain yes goes to the program, which names the reason', async () => {
+test('anything but a clear success is passed to the program, which reports the reason', async () => {
   status = 500;
   expect(await run({ bash: '/bin/bash' }, ['health'])).toBe(program);
   status = 200;

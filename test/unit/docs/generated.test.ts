@@ -1,4 +1,4 @@
-// The tables of the manual say what the source says. After a change: npm run manual.
+// Checks that the manual's generated tables match the source. Run `npm run manual` to update them.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -9,20 +9,20 @@ const pages = readdirSync(docs)
   .filter((name) => name.endsWith('.md'))
   .map((name) => ({ name, text: readFileSync(join(docs, name), 'utf8') }));
 
-test.each(Object.entries(namesOfBoth))('%s: every one is in the manual, and nothing else', (_, [source, manual]) => {
+test.each(Object.entries(namesOfBoth))('%s: the manual lists exactly those in the source', (_, [source, manual]) => {
   expect([...new Set(manual)].sort()).toEqual([...new Set(source)].sort());
 });
 
-test('the defaults of the registrator are those in force', () => {
+test('the documented registrator defaults are the actual defaults', () => {
   expect(registratorDefaultsHold()).toBe(true);
 });
 
-test('every table stands in the manual', () => {
+test('every generated table appears in the manual', () => {
   const all = pages.map(({ text }) => text).join('\n');
   expect(Object.keys(tables).filter((name) => !all.includes(`<!-- made from the source: ${name} -->`))).toEqual([]);
 });
 
-describe('as the source has them now', () => {
+describe('generated tables are up to date', () => {
   test.each(pages)('$name', async ({ name, text }) => {
     await expect(filled(text)).toMatchFileSnapshot(join(docs, name));
   });

@@ -1,4 +1,5 @@
-// What the manual names exists: links and their headings, commands, flags, keys; and its configurations load.
+// Checks that the links, anchors, commands, flags and keys in the manual exist, and that its example configurations
+// load.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -24,7 +25,7 @@ const blocksOf = (text: string, language: string): string[] =>
 const prose = (text: string): string => text.replaceAll(/^ *```[^]*?^ *```$/gm, '');
 const inlineCode = (text: string): string[] => [...prose(text).matchAll(/`([^`\n]+)`/g)].map(([, code = '']) => code);
 
-/** The anchors of a page's headings, as GitHub makes them. */
+/** Returns the anchors that GitHub generates for a page's headings. */
 const anchorsOf = (text: string): string[] =>
   [...prose(text).matchAll(/^#+ (.+)$/gm)].map(([, title = '']) =>
     title
@@ -40,14 +41,14 @@ function isThere(page: string, target: string): boolean {
   return anchor === undefined || anchorsOf(readFileSync(file, 'utf8')).includes(anchor);
 }
 
-test.each(pages)('links of $name', ({ name, text }) => {
+test.each(pages)('the links in $name resolve', ({ name, text }) => {
   const targets = [...prose(text).matchAll(/\]\(([^)\s]+)\)|(?:src|srcset)="([^"]+)"/g)].map(
     ([, link = '', image = '']) => link + image,
   );
   expect(targets.filter((target) => !/^https?:/.test(target) && !isThere(name, target))).toEqual([]);
 });
 
-/** What is wrong with a command line; "" when nothing is. */
+/** Returns the errors in a command line, or "" if it is valid. */
 function problemOf(line: string): string {
   const found = findCommand(line.split(/\s+/));
   if (found.kind === 'unknown') return `no such command: ${line}`;
@@ -60,7 +61,7 @@ function problemOf(line: string): string {
     .join('\n');
 }
 
-test.each(pages)('commands of $name', ({ text }) => {
+test.each(pages)('the commands in $name exist and have valid flags', ({ text }) => {
   const code = [...inlineCode(text), ...blocksOf(text, 'sh'), ...blocksOf(text, 'console')]
     .join('\n')
     .replaceAll(/\\\n\s*/g, '');
@@ -70,7 +71,7 @@ test.each(pages)('commands of $name', ({ text }) => {
   expect(lines.map(problemOf).filter(Boolean)).toEqual([]);
 });
 
-test.each(pages)('each block of commands of $name is typed by CI, or says why not', ({ text }) => {
+test.each(pages)('each command block in $name is run by CI or has a reason not to be', ({ text }) => {
   const all = blocksOf(text, 'sh').length + blocksOf(text, 'console').length;
   expect(commandBlocks(text)).toHaveLength(all);
   const isSettled = ({ mark, detail }: ReturnType<typeof commandBlocks>[number]): boolean => {
@@ -85,7 +86,7 @@ const flagNames = new Set([
   ...completionNodes().flatMap(({ flags }) => flags.map(({ name }) => name)),
 ]);
 
-/** Look like keys, and are values of some, or figures of `info`. */
+/** Names that look like configuration keys but are values or fields of `info`. */
 const values = new Set([
   'internal_rpc',
   'leaf_cert_ttl',
@@ -96,22 +97,22 @@ const values = new Set([
   'last_log_index',
 ]);
 
-describe('in the prose', () => {
+describe('inline code in the manual', () => {
   const manual = pages.filter(({ name }) => !name.startsWith('ecs/'));
 
-  test.each(manual)('flags of $name', ({ text }) => {
+  test.each(manual)('the flags in $name exist', ({ text }) => {
     const flags = inlineCode(text).flatMap((code) => /^-([a-z][\w-]+)(?:[= ]|$)/.exec(code)?.[1] ?? []);
     expect(flags.filter((flag) => !flagNames.has(flag))).toEqual([]);
   });
 
-  test.each(manual)('keys of $name', ({ text }) => {
+  test.each(manual)('the configuration keys in $name exist', ({ text }) => {
     const keys = inlineCode(text).flatMap((code) => /^([a-z]+(?:[._][a-z]+)*_[a-z_.]+)(?: =|$)/.exec(code)?.[1] ?? []);
     const others = /^(?:consul|process)_/;
     expect(keys.filter((key) => !others.test(key) && !values.has(key) && !keyNames.has(key))).toEqual([]);
   });
 });
 
-test.each(pages)('configurations of $name', ({ text }) => {
+test.each(pages)('the configurations in $name load', ({ text }) => {
   for (const code of blocksOf(text, 'hcl')) {
     const settings = /^data_dir/m.test(code) ? code : `data_dir = "/d"\n${code}`;
     const file = { path: 'page.hcl', text: settings, format: 'hcl' } as const;

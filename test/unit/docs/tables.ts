@@ -1,4 +1,4 @@
-// The tables of the manual that are made from those of the source, and where they stand in it.
+// Generates the manual's reference tables from the source and inserts them into its pages.
 import { agentFlags, loadConfig } from '../../../src/config/index.ts';
 import { defaults } from '../../../src/config/schema/defaults.ts';
 import {
@@ -16,10 +16,10 @@ import { checkLabelHelp, checkOptionHelp, labelHelp } from '../../../src/registr
 import { controlKeys } from '../../../src/registrator/labels/parse.ts';
 import { checkWords } from '../../../src/registrator/mapping/checks.ts';
 
-/** Keys of definitions, which have tables of their own. */
+/** The definition keys, which have separate tables. */
 const definitions = ['service', 'services', 'check', 'checks', 'watches', 'registrator', 'sidecar_service'];
 
-/** path → spec, for every key without keys below it. */
+/** Returns the path and spec of every leaf key. */
 function leavesOf(schema: Schema, prefix = ''): [string, Spec][] {
   return Object.entries(schema).flatMap(([key, spec]): [string, Spec][] => {
     const path = prefix + key;
@@ -29,7 +29,7 @@ function leavesOf(schema: Schema, prefix = ''): [string, Spec][] {
   });
 }
 
-/** The four listeners of the block `tls` have the same keys. */
+/** Maps the four listeners of the `tls` block to one path, because they have the same keys. */
 const common = (path: string): string => path.replace(/^tls\.\w+/, 'tls.LISTENER');
 
 const blocks = (spec: Spec): Schema => {
@@ -62,7 +62,7 @@ const at = (holder: unknown, path: string): unknown =>
       holder,
     );
 
-/** The flag that stands for a key, by the path that it fills. */
+/** Maps each configuration key path to the flag that sets it. */
 const flagOfKey = new Map(
   Object.entries(agentFlags).flatMap(([flag, kind]): [string, string][] => {
     const value = { list: ['x'], 'colon-map': { x: 'x' }, bool: true, int: 1, string: 'x' }[kind];
@@ -80,7 +80,7 @@ function keyTable(schema: Schema, help: Readonly<Record<string, string>>, preset
   const specs = new Map(leavesOf(schema).map(([path, spec]) => [common(path), spec]));
   const rows = Object.entries(help).map(([path, text]) => {
     const spec = specs.get(path);
-    if (spec === undefined) throw new Error(`the manual names ${path}, which is no key`);
+    if (spec === undefined) throw new Error(`the manual documents ${path}, which is not a configuration key`);
     const flag = flagOfKey.get(prefix + path);
     const preset = at(presets, path);
     const value = preset === undefined || preset === Infinity ? typeOf(spec) : `\`${JSON.stringify(preset)}\``;
@@ -97,7 +97,7 @@ function labelTable(help: Readonly<Record<string, string>>): string {
   return ['| label | effect |', '| --- | --- |', ...rows].join('\n');
 }
 
-/** What `SERVICE_80_…` is called inside, of every label in the tables. */
+/** Returns the internal key of every `SERVICE_…` label in the tables. */
 function labelKeys(help: Readonly<Record<string, string>>): string[] {
   return Object.keys(help)
     .flatMap((labels) => [...labels.matchAll(/(?:^|, )SERVICE_(\w+)/g)].map(([, word = '']) => word.toLowerCase()))
@@ -123,7 +123,7 @@ const registratorDefaults = {
   flap_window: '5m',
 };
 
-/** That the defaults written here are those in force. */
+/** Returns whether the defaults listed here match the actual defaults. */
 export function registratorDefaultsHold(): boolean {
   const load = (registrator: object): string => {
     const file = { path: 'c.json', text: JSON.stringify({ data_dir: '/d', registrator }), format: 'json' } as const;
@@ -133,7 +133,7 @@ export function registratorDefaultsHold(): boolean {
 }
 
 const helped = new Set(Object.values(agentKeyHelp).flatMap((help) => Object.keys(help)));
-/** Keys and whole blocks that do nothing, but for keys of such blocks that stand in other tables. */
+/** The keys and blocks that have no effect, except those that other tables document. */
 const idle = new Map(
   [...idleKeys()].map(([path, reason]) => [common(path), reason] as const).filter(([path]) => !helped.has(path)),
 );
@@ -146,7 +146,7 @@ const idleTable = (): string =>
     ...[...idle].map(([path, reason]) => `| \`${path}\` | ${cell(reason)} |`),
   ].join('\n');
 
-/** Name in the manual → table. */
+/** The generated tables, by the name of their marker in the manual. */
 export const tables: Readonly<Record<string, string>> = {
   'agent keys': Object.entries(agentKeyHelp)
     .map(([title, help]) => `### ${title}\n\n${keyTable(agentKeys, help, defaults)}`)
@@ -161,7 +161,7 @@ export const tables: Readonly<Record<string, string>> = {
   'check options': labelTable(checkOptionHelp),
 };
 
-/** Each pair: what the source has, and what the manual names. */
+/** For each table, the names in the source and the names in the manual. */
 export const namesOfBoth: Readonly<Record<string, readonly [source: readonly string[], manual: readonly string[]]>> = {
   'agent keys': [
     leavesOf(agentKeys)
@@ -180,19 +180,21 @@ export const namesOfBoth: Readonly<Record<string, readonly [source: readonly str
   ],
 };
 
-/** Puts the tables between their marks: `<!-- made from the source: labels -->` … `<!-- end -->`. */
+/** Inserts the tables between their markers: `<!-- made from the source: labels -->` … `<!-- end -->`. */
 export function filled(markdown: string): string {
   return markdown.replaceAll(
     /(<!-- made from the source: ([\w ]+) -->\n)[^]*?(<!-- end -->)/g,
     (_, start: string, name: string, end: string) => {
       const table = tables[name];
-      if (table === undefined) throw new Error(`no table is called "${name}"`);
+      if (table === undefined) throw new Error(`unknown table "${name}"`);
       return `${start}\n${table}\n\n${end}`;
     },
   );
 }
 
-/** Every key and block, in full and by each of its ends: the manual says `name_from` and `registrator.name_from`. */
+/**
+ * Every key and block path with all its suffixes, because the manual uses both `name_from` and `registrator.name_from`.
+ */
 export const keyNames: ReadonlySet<string> = new Set(
   [
     ...Object.keys(agentKeys),
