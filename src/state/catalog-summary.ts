@@ -1,20 +1,22 @@
-/** What the lines of lists of the whole catalog are made of: references, so that making them may take its time. */
+/**
+ * The inputs of the catalog-wide summaries. They are references, so the summaries can be built later in time slices.
+ */
 import type { ByName, NodeInfo } from '../model/index.ts';
 import type { Answer } from './indexed-result.ts';
 import type { StateStore } from './store.ts';
 import type { ServiceInstances } from './tables/catalog.ts';
 
 export interface SummarySources {
-  /** Names of services as they are written. Those that differ in case alone are one service. */
+  /** Service names in their original case. Names that differ only in case are one service. */
   readonly names: ByName<unknown>;
   readonly services: readonly ServiceInstances[];
   readonly nodes: readonly NodeInfo[];
 }
 
-/** The catalog's answers are the same objects until something in them has changed. */
+/** The catalog returns the same array until its content changes, so the array can be the cache key. */
 const known = new WeakMap<readonly NodeInfo[], SummarySources>();
 
-/** The same object until something has changed. */
+/** Returns the same sources object until the catalog changes. */
 export function summarySources(store: StateStore): Answer<SummarySources> {
   const { index, result: nodes } = store.nodeDump();
   let sources = known.get(nodes);

@@ -1,7 +1,7 @@
 /**
- * A discovery chain is the path of a request to a service as the config entries of all services involved lay it: first
- * one router, then splitters, at the end resolvers, each with the targets that answer. Compiling puts them together and
- * refuses what does not fit: protocols that differ, subsets that do not exist, circles.
+ * Compiles a discovery chain: the route of a request to a service, as defined by the config entries of all services
+ * involved. A chain has at most one router, then splitters, then resolvers with their targets. Compilation rejects
+ * mismatched protocols, unknown subsets and cycles.
  */
 import {
   CallError,
@@ -19,25 +19,25 @@ import {
   type ServiceResolver,
 } from '../model/index.ts';
 
-/** Finds an entry; undefined when there is none. */
+/** Looks up a config entry, and returns undefined if it does not exist. */
 export type FindEntry = <K extends ConfigEntryKind>(kind: K, name: string) => ConfigEntryOf<K> | undefined;
 
 export interface ChainRequest {
   readonly service: string;
-  /** Where targets are that name no datacenter. */
+  /** The default datacenter of targets. */
   readonly datacenter: string;
-  /** Where the chain will be used: gateways are for targets elsewhere. */
+  /** The datacenter where the chain is used. Mesh gateways apply only to targets in other datacenters. */
   readonly useIn: string;
   readonly trustDomain: string;
   readonly overrideProtocol?: string;
   readonly overrideMeshGateway?: MeshGatewayConfig;
-  /** ns. */
+  /** In ns. */
   readonly overrideConnectTimeout?: number;
 }
 
-/** When a resolver names none, ns. */
+/** The connect timeout of a resolver that sets none, in ns. */
 const connectTimeoutDefaultNs = 5e9;
-/** Protocols that requests can be told apart in, so that they can be routed and split. */
+/** Protocols with separate requests, which can be routed and split. */
 const httpLike: readonly string[] = ['http', 'http2', 'grpc'];
 /**
  * Chains are compiled while a command is applied. These limits make an oversized chain fail in the same way on every
@@ -55,13 +55,13 @@ interface Customized {
   connectTimeout: boolean;
 }
 
-/** The chain without its CustomizationHash, and what of it the overrides of the request have changed. */
+/** The chain without its CustomizationHash, and the settings that the request's overrides changed. */
 export interface CompiledChain {
   readonly chain: Omit<CompiledDiscoveryChain, 'CustomizationHash'>;
   readonly customized: Readonly<Customized>;
 }
 
-/** @throws CallError naming what does not fit together. */
+/** @throws CallError if the config entries are inconsistent. */
 export function compileDiscoveryChain(find: FindEntry, request: ChainRequest): CompiledChain {
   return new Compiler(find, request).compile();
 }
@@ -112,7 +112,7 @@ class Compiler {
     };
   }
 
-  /** Only the router of the chain's own service counts. */
+  /** Builds the graph and returns its start node. Only the router of the chain's own service is used. */
   #assemble(): string {
     const { service } = this.#request;
     const router = this.#find('service-router', service);
@@ -148,10 +148,10 @@ class Compiler {
     if (splitter === undefined) return undefined;
     this.#limitDepth(depth);
     const splits: DiscoverySplit[] = [];
-    // Recorded before its splits are followed, so that a circle ends.
+    // The node is recorded before its splits are followed, so that a cycle terminates.
     this.#record({ Type: 'splitter', Name: `${service}.${defaultNamespace}`, Splits: splits });
     this.#advanced = true;
-    // Its own protocol does not count, only those of the services that it leads to.
+    // The splitter's own protocol is ignored. Only the protocols of its destinations are checked.
     for (const split of splitter.Splits ?? []) {
       const to = split.Service || service;
       const subset = split.ServiceSubset ?? '';
@@ -276,7 +276,7 @@ class Compiler {
     to: { readonly Service?: string; readonly ServiceSubset?: string; readonly Datacenter?: string },
   ): Target {
     const service = to.Service || target.Service;
-    // The subset of one service says nothing about another.
+    // A subset does not carry over to another service.
     const subset = to.ServiceSubset || (service === target.Service ? target.ServiceSubset : '');
     return this.#target(service, subset ?? '', to.Datacenter || target.Datacenter);
   }
@@ -325,7 +325,7 @@ class Compiler {
     free.add(key);
   }
 
-  /** A split into a split becomes one split. There are no circles any more. */
+  /** Flattens nested splitters into one level. Cycles have already been rejected. */
   #flattenSplitters(): void {
     let created = 0;
     const flat = (split: DiscoverySplit, depth: number): readonly DiscoverySplit[] => {
@@ -370,7 +370,7 @@ function nextNodes(node: DiscoveryGraphNode | undefined): readonly string[] {
   return [...(node?.Routes ?? []), ...(node?.Splits ?? [])].map(({ NextNode }) => NextNode);
 }
 
-/** What a service speaks: its own defaults, then everybody's, then tcp. */
+/** Returns the protocol of a service from its service-defaults, or else from proxy-defaults. The default is tcp. */
 export function protocolOf(find: FindEntry, service: string): string {
   const own = find('service-defaults', service);
   const everybodys = find('proxy-defaults', proxyDefaultsName)?.Config?.['protocol'];

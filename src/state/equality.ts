@@ -1,14 +1,14 @@
 /**
- * Whether a write changes anything. The peer compares deeply and tells nil from an empty list or map, and list order
- * counts; fields that are simply not given equal their zero value, as a decoded Go struct has them.
+ * Detects whether a write changes a record. As in Consul, the comparison is deep, list order matters, and nil differs
+ * from an empty list or map. An omitted field equals its zero value, as in a decoded Go struct.
  */
 
-/** Fields that are maps with the user's keys: there a missing key is not an empty value. */
+/** Fields that are maps with user-defined keys. In these maps, a missing key differs from an empty value. */
 const freeMaps = new Set(['Meta', 'TaggedAddresses', 'Config', 'Header']);
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Compares two records, leaving out `ignored` fields. */
+/** Compares two records, except for the `ignored` fields. */
 export function sameRecord(a: object, b: object, ignored: ReadonlySet<string>): boolean {
   return sameStruct(a as Fields, b as Fields, ignored);
 }
@@ -42,7 +42,7 @@ function sameField(a: unknown, b: unknown, free: boolean): boolean {
   return sameStruct(a as Fields, b as Fields, none);
 }
 
-/** Equality of free values: every key counts. */
+/** Compares user-defined values strictly, so that every key matters. */
 function sameValue(a: unknown, b: unknown): boolean {
   if (a === b) return true;
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false;

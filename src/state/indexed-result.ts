@@ -1,4 +1,4 @@
-/** What a query says, and the index it says it at; 1 or more. */
+/** The result of a query with its index, which is at least 1. */
 export interface Answer<T> {
   readonly index: number;
   readonly result: T;

@@ -1,7 +1,10 @@
-/** Names of keys, as `?keys` lists them. */
+/** Lists key names for `?keys`. */
 import type { ByteString } from '../lib/index.ts';
 
-/** With a separator, keys are cut after its first occurrence behind the prefix, and each name comes once. Yields. */
+/**
+ * With a separator, each key is truncated after the first separator that follows the prefix, and duplicates are
+ * removed. The generator yields after each key.
+ */
 export function* namingKeys(
   keys: Iterable<ByteString>,
   prefix: ByteString,

@@ -1,12 +1,12 @@
 /**
- * A prepared query that stands for every name with its own as prefix. The texts of its Service block are templates over
- * the name that was asked for and what a regular expression took out of it. Everything that can fail is tried when the
- * query is stored.
+ * Compiles prepared query templates. A template matches every name that starts with its own name. The strings in its
+ * Service block can interpolate the requested name and the groups of a regular expression. A template is validated by
+ * rendering it once when it is stored.
  */
 import { compileGoSubmatch, compileHil, GoRegexpError, HilError, type HilScope } from '../codec/index.ts';
 import { CallError, namePrefixMatch, type PreparedQuery, type ServiceQuery } from '../model/index.ts';
 
-/** The query for a name; `segment` is the network segment of the agent that asks. */
+/** Renders the query for a name. `segment` is the network segment of the requesting agent. */
 export type RenderQuery = (name: string, segment: string) => PreparedQuery;
 
 type Render = (scope: HilScope) => string;
@@ -16,7 +16,7 @@ export function isTemplate(query: PreparedQuery): boolean {
   return query.Template.Type !== '';
 }
 
-/** @throws CallError naming the part that is wrong. */
+/** @throws CallError that names the invalid part. */
 export function compileQueryTemplate(query: PreparedQuery): RenderQuery {
   const { Type, Regexp, RemoveEmptyTags } = query.Template;
   if (Type !== namePrefixMatch) throw new CallError(`Bad Template.Type '${Type}'`);
@@ -50,7 +50,7 @@ function compileRegexp(pattern: string): (name: string) => readonly string[] | n
   }
 }
 
-/** Every text of the block is a template; names of metadata are not. */
+/** Every string in the block is a template, except for metadata keys. */
 function compileService(service: ServiceQuery): RenderService {
   const renderName = compileText(service.Service, '.Service');
   const renderDatacenters = compileList(service.Failover.Datacenters, '.Failover.Datacenters');

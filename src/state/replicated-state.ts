@@ -1,6 +1,6 @@
 /**
- * What consensus replicates: the store, and commands of which only some chunks have come. Entries of the log go in, in
- * order; the whole can be written out and taken over as a snapshot.
+ * The state machine that Raft replicates: the store and the chunks of incomplete commands. It applies log entries in
+ * order, and it can be saved to and restored from a snapshot.
  */
 import { CallError } from '../model/index.ts';
 import { ChunkAssembler } from './commands/chunks.ts';
@@ -9,7 +9,7 @@ import type { Command, CommandResult } from './commands/command.ts';
 import { SnapshotRestore, writeSnapshot } from './snapshot/index.ts';
 import type { StateStore } from './store.ts';
 
-/** An entry of the log that holds a command, whole or in part. */
+/** A log entry that holds a command or one chunk of a command. */
 export interface CommandEntry {
   readonly Index: number;
   readonly Term: number;
@@ -22,7 +22,7 @@ export class ReplicatedState {
   readonly #onCommand: ((command: Command) => void) | undefined;
   #chunks = new ChunkAssembler();
 
-  /** @param onCommand is told of every whole command before it is applied. */
+  /** @param onCommand is called with each complete command before it is applied. */
   constructor(store: StateStore, onCommand?: (command: Command) => void) {
     this.#store = store;
     this.#onCommand = onCommand;
@@ -30,9 +30,9 @@ export class ReplicatedState {
 
   /**
    * Applies a committed entry.
-   * @returns the command's result, or its failure; null for a chunk that is not the last, and for what may be passed over.
-   * @throws UnknownCommandError, ChunkError when the state would no longer be the others'.
-   * @throws RangeError when this process runs out of stack or memory; see command-failure.ts.
+   * @returns the command's result or error, or null for an incomplete chunked command and for a skipped command.
+   * @throws UnknownCommandError, ChunkError if continuing would make the state diverge from the other servers.
+   * @throws RangeError if this process runs out of stack or memory; see command-failure.ts.
    */
   apply({ Index, Term, Data, Extensions }: CommandEntry): CommandResult | CallError {
     const data = Data ?? new Uint8Array();
@@ -49,17 +49,17 @@ export class ReplicatedState {
     }
   }
 
-  /** Makes in steps what a snapshot begins with, or the event loop would wait for all of a large state. */
+  /** Builds the node lists for a snapshot in steps, so that a large state does not block the event loop. */
   *preparing(): Generator<void, void> {
     for (const read of ['nodes', 'nodeInfos'] as const) yield* this.#store.making(read) ?? [];
   }
 
-  /** The state as of this call, in pieces. */
+  /** Streams a snapshot of the state at the time of this call. */
   snapshot(): AsyncIterable<Uint8Array> {
     return inTurns(writeSnapshot(this.#store.snapshot(), this.#chunks.snapshot()));
   }
 
-  /** @throws SnapshotError, and leaves everything as it is. */
+  /** @throws SnapshotError, in which case the current state is unchanged. */
   async restore(pieces: AsyncIterable<Uint8Array>): Promise<void> {
     const restore = new SnapshotRestore();
     for await (const piece of pieces) restore.push(piece);

@@ -1,11 +1,11 @@
 /**
- * The replicated state machine: commands in, in log order; answers out, each with the index its watchers wait on.
- * Nothing here waits, and the same commands give the same state everywhere.
+ * The state store applies commands in log order and serves queries, each with the index that blocking queries wait on.
+ * It is synchronous and deterministic.
  *
- * Every query takes an optional list to which it adds what its answer depends on; give it to {@link StateStore.watch}
- * to be woken when that changes. Rows are frozen and the same objects as long as they say the same. So are whole
- * answers, except those put together per request: a KV prefix, one node's dump, services of selected nodes
- * (see catalog.ts, kv.ts).
+ * Every query takes an optional list and adds the watch keys that its result depends on. Pass that list to
+ * {@link StateStore.watch} to be notified of changes. Rows are frozen and keep their identity while they are unchanged.
+ * Whole results do too, except for those built per request: a KV prefix, the dump of one node, and the services of
+ * selected nodes (see catalog.ts and kv.ts).
  */
 import { type ByteString, invariant } from '../lib/index.ts';
 import {
@@ -53,7 +53,7 @@ import type { KvTable, Tombstone } from './tables/kv.ts';
 import { applyPreparedQuery, type QueryTable } from './tables/prepared-query.ts';
 import type { SessionTable } from './tables/session.ts';
 
-/** The state at one index, for a snapshot. Later commands do not reach it. */
+/** The state at one index, for a snapshot. Later commands do not affect it. */
 export interface StateSnapshot {
   readonly lastIndex: number;
   readonly nodes: readonly NodeInfo[];
@@ -69,13 +69,13 @@ export interface StateSnapshot {
   readonly federationStates: readonly FederationState[];
   readonly acl: AclSnapshot;
   readonly indexRows: Iterable<IndexRow>;
-  /** The greatest value of these. */
+  /** The highest value in `indexRows`. */
   readonly highestRow: number;
 }
 
 type WatchList = string[] | undefined;
 
-/** What may take long to read: of the catalog, or the keys under a prefix. */
+/** Reads that can be slow: catalog lists and the KV keys under a prefix. */
 export type LongRead = LongCatalogRead | 'keys';
 
 const appliers: {
@@ -101,13 +101,13 @@ const appliers: {
 export class StateStore {
   readonly #watches = new Watches();
   readonly #sessionListeners = new Set<(change: SessionChange) => void>();
-  /** Replaced as a whole by a restore: nobody keeps a table. */
+  /** A restore replaces all tables, so callers must not keep references to them. */
   #tables: Tables = newTables();
   #lastIndex = 0;
   #replacements = 0;
   readonly #onChange: () => void;
 
-  /** @param onChange is called before whatever may change an answer: a command, or another state. */
+  /** @param onChange is called before each command and each restore, because both can change query results. */
   constructor(onChange: () => void = () => undefined) {
     this.#onChange = onChange;
   }
@@ -117,17 +117,14 @@ export class StateStore {
     return this.#lastIndex;
   }
 
-  /** See coordinates.ts for what can be asked. */
   get coordinates(): CoordinateTable {
     return this.#tables.coordinates;
   }
 
-  /** See prepared-query.ts for what can be asked. */
   get queries(): QueryTable {
     return this.#tables.queries;
   }
 
-  /** See intention.ts for what can be asked. */
   get intentions(): IntentionTable {
     return this.#tables.intentions;
   }
@@ -136,22 +133,18 @@ export class StateStore {
     return this.#tables.autopilot;
   }
 
-  /** See connect-ca.ts. */
   get connectCa(): ConnectCaTables {
     return this.#tables.connectCa;
   }
 
-  /** See config-entry.ts. */
   get configEntries(): ConfigEntryTable {
     return this.#tables.configEntries;
   }
 
-  /** See federation-states.ts. */
   get federationStates(): FederationStateTable {
     return this.#tables.federationStates;
   }
 
-  /** See acl.ts for what can be asked. */
   get acl(): AclTables {
     return this.#tables.acl;
   }
@@ -183,9 +176,9 @@ export class StateStore {
   }
 
   /**
-   * Applies the command logged at `index`, which must be greater than the last, then wakes who watches what it
+   * Applies the command at `index`, which must be greater than the last index, and then notifies the watchers of what
    * changed. A failed command consumes its index and changes nothing.
-   * @throws CallError the command's own failure, in the peer's words. Any other error must stop the server.
+   * @throws CallError if the command fails, with Consul's error text. Any other error must stop the server.
    */
   apply<T extends CommandName>(index: number, command: CommandOf<T>): CommandResult<T> {
     invariant(index > this.#lastIndex, `command ${index} comes after ${this.#lastIndex}`);
@@ -204,15 +197,15 @@ export class StateStore {
     return result;
   }
 
-  /** How often another state was put in the place of this one: indexes from before mean nothing after it. */
+  /** The number of restores so far. Indexes from before a restore are not comparable with later ones. */
   get replacements(): number {
     return this.#replacements;
   }
 
   /**
-   * Puts a restored state in the place of this one and wakes everybody who watches anything. Who follows sessions sees
-   * all old ones end, without locks to keep closed, and all new ones begin.
-   * @param lastIndex index of the last command that is in it.
+   * Replaces the state with a restored one and notifies all watchers. Session listeners see every old session end, with
+   * no held keys and thus no lock delay, and every new session start.
+   * @param lastIndex the index of the last command in the restored state.
    */
   replace(tables: Tables, lastIndex: number): void {
     const before = this.#sessions.list;
@@ -229,8 +222,8 @@ export class StateStore {
   }
 
   /**
-   * Tells of every session that begins or ends, in order, after the command that did it.
-   * @returns ends that.
+   * Calls `listener` for every session that starts or ends, in order, after the command has been committed.
+   * @returns a function that removes the listener.
    */
   onSessionChange(listener: (change: SessionChange) => void): () => void {
     this.#sessionListeners.add(listener);
@@ -245,8 +238,8 @@ export class StateStore {
   }
 
   /**
-   * The state as it is now. KV is copied in O(1); the catalog costs one list of references over its nodes, services and
-   * checks, of which unchanged nodes are reused from the last one.
+   * Returns a point-in-time view of the state. The KV table is cloned in O(1). The catalog needs one list of references
+   * to its nodes, services and checks, and unchanged nodes are reused from the previous list.
    */
   snapshot(): StateSnapshot {
     return {
@@ -273,39 +266,39 @@ export class StateStore {
     return this.#answer(this.#rows.get('nodes'), this.#catalog.nodeList);
   }
 
-  /** The node's row by name, without index; undefined when it is unknown. */
+  /** Returns the node with this name, without an index. */
   node(name: string): Node | undefined {
     return this.#catalog.node(name)?.node;
   }
 
-  /** The node with exactly this ID, without index. */
+  /** Returns the node with exactly this ID, without an index. */
   nodeById(id: string): Node | undefined {
     return this.#catalog.nodeById(id)?.node;
   }
 
-  /** A node's check, without index. */
+  /** Returns one check of a node, without an index. */
   nodeCheck(node: string, checkId: string): HealthCheck | undefined {
     return this.#catalog.node(node)?.checks.map.get(checkId.toLowerCase());
   }
 
-  /** A node's service, without index. */
+  /** Returns one service of a node, without an index. */
   nodeService(node: string, serviceId: string): NodeService | undefined {
     return this.#catalog.node(node)?.services.get(serviceId.toLowerCase())?.service;
   }
 
-  /** Service name → union of tags. */
+  /** Returns the union of the tags for each service name. */
   services(watch?: WatchList): Answer<TagsByService> {
     watch?.push(watchKeys.services);
     return this.#answer(this.#rows.get('services'), this.#catalog.tagsByService);
   }
 
-  /** Nodes with the services on them, for who wants those of some nodes. */
+  /** Returns all nodes with their services, for callers that filter services by node. */
   servicesByNode(watch?: WatchList): Answer<readonly NodeInfo[]> {
     watch?.push(watchKeys.services, watchKeys.nodes);
     return this.#answer(this.#rows.max('services', 'nodes'), this.#catalog.nodeInfos);
   }
 
-  /** Instances of a service as the catalog lists them. */
+  /** Returns the instances of a service in the catalog format. */
   serviceNodes(name: string, watch?: WatchList): Answer<readonly ServiceNode[]> {
     watch?.push(watchKeys.service(name));
     const group = this.#catalog.service(name);
@@ -314,7 +307,7 @@ export class StateStore {
       : this.#answer(this.#rows.get(serviceRow(group.name)), group.catalog);
   }
 
-  /** Instances of a service with the checks that concern them. */
+  /** Returns the instances of a service with their node checks and service checks. */
   serviceHealth(name: string, watch?: WatchList): Answer<readonly CheckServiceNode[]> {
     watch?.push(watchKeys.service(name));
     const group = this.#catalog.service(name);
@@ -338,14 +331,16 @@ export class StateStore {
       : this.#answer(this.#rowOfInstances(group), group.health);
   }
 
-  /** Instances that answer at an address, their own or their node's. */
+  /** Returns the instances at an address. An instance without an address uses that of its node. */
   servicesAtAddress(address: string, watch?: WatchList): Answer<readonly ServiceNode[]> {
     watch?.push(watchKeys.services, watchKeys.nodes);
     const group = this.#catalog.atAddress(address);
     return this.#answer(this.#rows.max('nodes', 'services'), group?.catalog ?? noRows);
   }
 
-  /** A node, by name or by a unique beginning of its id (2 characters or more), with its services by id. */
+  /**
+   * Returns a node with its services by ID. The node is found by name or by a unique ID prefix of 2 or more characters.
+   */
   nodeServices(
     nameOrId: string,
     watch?: WatchList,
@@ -353,7 +348,7 @@ export class StateStore {
     return this.#onNode(nameOrId, watch, ({ node, serviceMap: map }) => ({ node, map }));
   }
 
-  /** The same with a list. */
+  /** Like {@link nodeServices}, but returns the services as a list. */
   nodeServiceList(
     nameOrId: string,
     watch?: WatchList,
@@ -371,7 +366,7 @@ export class StateStore {
     return this.#answer(this.#rows.get('checks'), this.#catalog.checksOfService(name));
   }
 
-  /** Checks in a state; `any` for all. */
+  /** Returns the checks in a state, or all checks for `any`. */
   checksInState(state: string, watch?: WatchList): Answer<readonly HealthCheck[]> {
     watch?.push(state === 'any' ? watchKeys.checks : watchKeys.checksInState(state));
     return this.#answer(this.#rows.get('checks'), this.#catalog.checksInState(state));
@@ -388,7 +383,7 @@ export class StateStore {
     return this.#answer(this.dumpIndex(watch), this.#catalog.nodeInfos);
   }
 
-  /** Of everything about nodes, services and checks; costs nothing. */
+  /** Returns the combined index of nodes, services and checks in O(1). */
   dumpIndex(watch?: WatchList): number {
     watch?.push(watchKeys.nodes, watchKeys.services, watchKeys.checks);
     return this.#answer(this.#rows.max('nodes', 'services', 'checks'), null).index;
@@ -404,12 +399,12 @@ export class StateStore {
     return this.#catalog.healthOfServices;
   }
 
-  /** See {@link Catalog.making}; without it a long read makes everything at once. */
+  /** See {@link Catalog.prebuild}. Without this call, a long read builds its lists synchronously. */
   making(read: LongRead, name = ''): Generator<void, void> | undefined {
     return read === 'keys' ? this.#kv.making(name) : this.#catalog.making(read, name);
   }
 
-  /** The entry of a key in a list of one, or null. */
+  /** Returns the entry of a key as a one-element list, or null. */
   kvGet(key: ByteString, watch?: WatchList): Answer<readonly DirEntry[] | null> {
     watch?.push(watchKeys.kv(key));
     const found = this.#kv.answer(key);
@@ -424,8 +419,8 @@ export class StateStore {
   }
 
   /**
-   * The session in a list of one, or null.
-   * @throws CallError when the id is not a UUID.
+   * Returns the session as a one-element list, or null.
+   * @throws CallError if the ID is not a UUID.
    */
   session(id: string, watch?: WatchList): Answer<readonly [Session] | null> {
     watch?.push(watchKeys.session(id));
@@ -444,13 +439,13 @@ export class StateStore {
     return this.#answer(this.#rows.get('sessions'), this.#sessions.ofNode(node));
   }
 
-  /** Answers a transaction that only reads. */
+  /** Runs a read-only transaction. */
   readTxn(ops: readonly TxnOp[]): TxnResponse {
     invariant(ops.every(isTxnRead), 'operations outside the log only read');
     return runTxn(this.#tables, new Transaction(this.#lastIndex, this.#watches), ops);
   }
 
-  /** Keys and values left by deletions, for tests and snapshots. */
+  /** Returns all tombstones, for tests and snapshots. */
   tombstones(): readonly Tombstone[] {
     return this.#kv.tombstones();
   }
@@ -466,7 +461,10 @@ export class StateStore {
     return this.#rows.max('kvs', 'tombstones');
   }
 
-  /** A name without instances: the last time any name lost its last one, so that a later creation is greater. */
+  /**
+   * Returns the index for a service without instances. It is the last index at which any service lost its final
+   * instance, so a later registration always has a higher one.
+   */
   #absentService(withChecks: boolean): number {
     const extinction = this.#rows.get(serviceLastExtinction);
     if (extinction !== 0) return extinction;
@@ -476,7 +474,7 @@ export class StateStore {
   #onNode<T>(nameOrId: string, watch: WatchList, resultOf: (entry: NodeEntry) => T): Answer<T | null> {
     let entry = this.#catalog.node(nameOrId);
     if (entry === undefined && idPrefix.test(nameOrId)) {
-      // A node may come whose id fits, or a second one that makes it ambiguous.
+      // A new node may match the ID prefix or make it ambiguous.
       watch?.push(watchKeys.nodes);
       entry = this.#catalog.nodeByIdPrefix(nameOrId);
     }

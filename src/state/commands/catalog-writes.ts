@@ -1,6 +1,6 @@
 /**
- * Single writes to the catalog's tables inside a transaction: the row, the index rows it moves and the watchers it
- * wakes. Rules about whether to write at all are in the commands.
+ * Low-level catalog writes inside a transaction. Each one changes a row, raises the affected indexes and notifies
+ * watchers. The commands decide whether a write is needed.
  */
 import type { HealthCheck, Node, NodeService } from '../../model/index.ts';
 import { type IndexRows, kindRow, serviceLastExtinction, serviceRow } from '../storage/index-rows.ts';
@@ -57,7 +57,7 @@ export function writeService(tables: CatalogTables, tx: Transaction, nodeName: s
   });
   rows.move(tx, 'services');
   moveService(rows, tx, service);
-  // An instance that changed its name or destination leaves another answer: who watches that one must see it.
+  // If the name or the destination changed, the instance leaves its old list, whose watchers must be notified.
   if (before !== undefined) {
     const former = before.service;
     if (former.Service.toLowerCase() !== service.Service.toLowerCase()) moveFormerName(tables, tx, former);
@@ -67,7 +67,7 @@ export function writeService(tables: CatalogTables, tx: Transaction, nodeName: s
   touchInstance(tx, entry, service);
 }
 
-/** Deletes the service with its checks. The last instance of a name takes the name's row with it. */
+/** Deletes the service and its checks. Deleting the last instance of a service also deletes its index row. */
 export function deleteService(tables: CatalogTables, tx: Transaction, instance: Instance): void {
   const { catalog, rows } = tables;
   const { on: entry, service } = instance;
@@ -75,7 +75,7 @@ export function deleteService(tables: CatalogTables, tx: Transaction, instance: 
   const nodeName = entry.node.Node;
   catalog.dropService(instance);
   tx.onRollback(() => catalog.putService(catalog.node(nodeName)!, service));
-  // Also without any check: visible in every answer that carries the table's index.
+  // The checks index rises even if the service had no checks. Clients see this in every response that uses that index.
   rows.move(tx, 'checks');
   rows.move(tx, 'services');
   rows.move(tx, kindRow(service.Kind));
@@ -95,8 +95,8 @@ function moveFormerName({ catalog, rows }: CatalogTables, tx: Transaction, servi
 }
 
 /**
- * Raises the index of a Connect target that has lost an instance. That index is the highest row of the remaining
- * instances, so moving one of them is enough.
+ * Raises the index of a Connect target that has lost an instance. That index is the maximum over the remaining
+ * instances, so raising one of them is enough.
  */
 function moveFormerTarget({ catalog, rows }: CatalogTables, tx: Transaction, service: NodeService): void {
   const target = connectTargetOf(service);
@@ -105,7 +105,7 @@ function moveFormerTarget({ catalog, rows }: CatalogTables, tx: Transaction, ser
   rows.move(tx, remaining === undefined ? serviceLastExtinction : serviceRow(remaining.service.Service));
 }
 
-/** Writes the check. What becomes of sessions bound to a critical one is the command's business. */
+/** Writes the check. The caller ends the sessions that are bound to a critical check. */
 export function writeCheck({ catalog, rows }: CatalogTables, tx: Transaction, check: HealthCheck): void {
   const entry = catalog.node(check.Node)!;
   const id = check.CheckID.toLowerCase();
@@ -122,7 +122,7 @@ export function writeCheck({ catalog, rows }: CatalogTables, tx: Transaction, ch
   touchCheck(tx, entry, check);
 }
 
-/** Deletes the check with the sessions bound to it. */
+/** Deletes the check and ends the sessions that are bound to it. */
 export function deleteCheck(tables: CatalogTables, tx: Transaction, entry: NodeEntry, check: HealthCheck): void {
   const { catalog, rows } = tables;
   catalog.dropCheck(entry, check);
@@ -144,7 +144,7 @@ function moveServicesOfCheck(rows: IndexRows, tx: Transaction, entry: NodeEntry,
   if (instance !== undefined) moveService(rows, tx, instance.service);
 }
 
-/** What a node shows, its columns and its own checks, shows in every service on it. */
+/** Raises the index of every service on the node, because service results include the node's fields and checks. */
 function moveServicesOf(rows: IndexRows, tx: Transaction, entry: NodeEntry): void {
   entry.services.forEach(({ service }) => {
     moveService(rows, tx, service);

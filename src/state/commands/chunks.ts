@@ -1,22 +1,21 @@
 /**
- * A KV value may be larger than an entry of the log should be: such a command is cut into chunks, each an entry of its
- * own, and put together again on every server when the last one comes. What belongs together and in which order stands
- * in the entry's extensions, a protobuf message.
+ * Splits large KV commands into several log entries and reassembles them on every server when the last chunk is
+ * applied. Each entry's extensions hold a protobuf message with the operation ID and the sequence number.
  */
 import { commandNumbers } from './command.ts';
 
-/** Bytes of an entry above which a KV command is cut. */
+/** KV commands larger than this many bytes are split. */
 export const chunkBytesMax = 524_288;
 
 export interface Chunk {
   readonly data: Uint8Array;
-  /** null when the command is whole. */
+  /** null if the command is not split. */
   readonly extensions: Uint8Array | null;
 }
 
 /**
- * The entries of a command.
- * @param operation a number that no other command in flight has, of 64 bits.
+ * Returns the log entries for a command.
+ * @param operation a 64-bit ID that is unique among the commands in flight.
  */
 export function chunksOf(command: Uint8Array, operation: bigint): readonly Chunk[] {
   if (command[0] !== commandNumbers.KVS || command.length <= chunkBytesMax)
@@ -30,17 +29,17 @@ export function chunksOf(command: Uint8Array, operation: bigint): readonly Chunk
 
 interface Extensions {
   readonly operation: bigint;
-  /** From 0. */
+  /** Starts at 0. */
   readonly sequence: number;
-  /** Of chunks. */
+  /** The total number of chunks. */
   readonly count: number;
 }
 
-/** Field numbers with the wire type of a varint. */
+/** Protobuf tags: the field number combined with the varint wire type. */
 const operationTag = 0x08;
 const sequenceTag = 0x10;
 const countTag = 0x18;
-/** More than the largest value the HTTP door lets in could be cut into, by far. */
+/** Far more chunks than the largest value that the HTTP API accepts would need. */
 const chunksMax = 65_536;
 
 function encodeExtensions({ operation, sequence, count }: Extensions): Uint8Array {
@@ -59,7 +58,7 @@ function encodeExtensions({ operation, sequence, count }: Extensions): Uint8Arra
   return Uint8Array.from(bytes);
 }
 
-/** An entry says that it is a chunk, but not of what. */
+/** A log entry has extensions that are not a valid chunk header. */
 export class ChunkError extends Error {
   constructor(problem: string) {
     super(`the extensions of a log entry are not those of a chunk: ${problem}`);
@@ -82,7 +81,7 @@ function decodeExtensions(bytes: Uint8Array): Extensions {
   };
   while (at < bytes.length) {
     const tag = Number(varint());
-    // Other fields, as extensions of the extensions, are read over: numbers, and bytes with their length in front.
+    // Unknown varint and length-delimited fields, such as nested extensions, are skipped.
     if ((tag & 7) === 0) fields.set(tag, varint());
     else if ((tag & 7) === 2) at += Number(varint());
     else throw new ChunkError(`field ${tag >> 3} has an unknown type`);
@@ -95,7 +94,7 @@ function decodeExtensions(bytes: Uint8Array): Extensions {
   return { operation, sequence, count };
 }
 
-/** A chunk that waits for the others of its command, as snapshots keep it. */
+/** A chunk of an incomplete command, in the format that snapshots use. */
 export interface WaitingChunk {
   readonly OpNum: bigint;
   readonly SequenceNum: number;
@@ -104,20 +103,20 @@ export interface WaitingChunk {
   readonly Data: Uint8Array | null;
 }
 
-/** Puts chunks together; part of the replicated state, so the same on every server. */
+/** Reassembles chunked commands. It is part of the replicated state, so it is identical on every server. */
 export class ChunkAssembler {
-  /** By operation; a place is undefined until its chunk has come. */
+  /** Chunks by operation ID. A slot is undefined until its chunk arrives. */
   #waiting = new Map<bigint, (WaitingChunk | undefined)[]>();
   #term = 0;
 
-  /** What waits, by operation; places whose chunk has not come are null. */
+  /** Returns the pending chunks by operation ID. Missing chunks are null. */
   snapshot(): ReadonlyMap<bigint, readonly (WaitingChunk | null)[]> {
     return new Map(
       [...this.#waiting].map(([operation, chunks]) => [operation, Array.from(chunks, (one) => one ?? null)]),
     );
   }
 
-  /** Takes over what waited when a snapshot was made. */
+  /** Restores the pending chunks from a snapshot. */
   restore(waiting: ReadonlyMap<bigint, readonly (WaitingChunk | null)[]>): void {
     this.#waiting = new Map(
       [...waiting].map(([operation, chunks]) => [operation, chunks.map((one) => one ?? undefined)]),
@@ -126,9 +125,9 @@ export class ChunkAssembler {
   }
 
   /**
-   * Takes the entry of a chunk.
-   * @returns the whole command when it was the last that lacked, else null. Chunks of an earlier term are forgotten: who
-   * sent them leads no more, and sends the command again.
+   * Adds a chunk. Chunks from an earlier term are discarded, because their sender is no longer the leader and the
+   * command is sent again.
+   * @returns the complete command if this was the last missing chunk, otherwise null.
    * @throws ChunkError
    */
   add(term: number, data: Uint8Array, extensions: Uint8Array): Uint8Array | null {

@@ -1,7 +1,7 @@
 /**
- * Commands as the log has them: one byte that says which, and the request as msgpack. The highest bit of that byte says
- * that who does not know the command may pass it over; without it a server that cannot read a command must stop,
- * because from there on its state would not be the others'.
+ * Encodes and decodes log commands: one type byte, followed by the request as msgpack. If the highest bit of the type
+ * byte is set, a server that does not support the command may skip it. Otherwise that server must stop, because its
+ * state would diverge from the other servers.
  */
 import {
   decodeShape,
@@ -85,7 +85,7 @@ const commandShapes: { readonly [T in CommandName]: Shape<Commands[T]['request']
   FederationState: federationStateRequest,
 };
 
-/** Who does not know the command may pass it over. */
+/** Marks a command that a server may skip if it does not support it. */
 const ignorableBit = 0x80;
 const ignorable: ReadonlySet<CommandName> = new Set(['Coordinate', 'ConnectCALeaf']);
 
@@ -99,7 +99,7 @@ const byNumber: ReadonlyMap<number, CommandName> = new Map(
  */
 const commandBytesMax = 32 * 1024 * 1024;
 
-/** The bytes of the command's entry in the log. */
+/** Encodes a command as the data of a log entry. */
 export function encodeCommand(command: Command): Uint8Array {
   const body = encodeShape(commandShapes[command.type] as Shape<Command['request']>, command.request);
   const bytes = Buffer.allocUnsafe(1 + body.length);
@@ -133,7 +133,7 @@ function decodeBody(type: CommandName, bytes: Uint8Array, options?: ReadOptions)
   return { type, request: decodeShape(commandShapes[type] as Shape<unknown>, bytes.subarray(1), options) } as Command;
 }
 
-/** A command that this version cannot apply and may not pass over. */
+/** A command that this version can neither apply nor skip. */
 export class UnknownCommandError extends Error {
   constructor(problem: string) {
     super(
@@ -146,7 +146,7 @@ export class UnknownCommandError extends Error {
 }
 
 /**
- * @returns null for one that is unknown and may be passed over: it takes an index and does nothing.
+ * @returns null for an unknown command that may be skipped. It consumes an index and has no effect.
  * @throws CommandFaultError for a value outside the range of its field, which no version can apply.
  * @throws UnknownCommandError for an unknown command or structure, which a newer version may have applied.
  */

@@ -1,6 +1,6 @@
 /**
- * Everything that changes replicated state is a command in one ordered log; applying the same commands in the same
- * order gives the same state on every server. A command's number is its first byte in the log.
+ * Defines the commands of the replicated log. Every state change is a command, and applying the same commands in the
+ * same order gives the same state on every server. The first byte of a log entry is the command's type number.
  */
 import type {
   AutopilotSetConfigRequest,
@@ -21,10 +21,10 @@ import type {
 } from '../../model/index.ts';
 import { aclCommandNumbers, type AclCommands } from '../tables/acl.ts';
 
-/** Forgets deletions up to an index, so that the tombstones table does not grow for ever. */
+/** Removes tombstones up to an index, so that the tombstone table stays bounded. */
 export interface TombstoneRequest extends WriteRequest {
   readonly Op: 'reap';
-  /** Tombstones with this index or a lower one go. */
+  /** Tombstones with this index or a lower one are removed. */
   readonly ReapIndex: number;
 }
 
@@ -32,25 +32,28 @@ export interface TombstoneRequest extends WriteRequest {
 export interface Commands extends AclCommands {
   Register: { request: RegisterRequest; result: null };
   Deregister: { request: DeregisterRequest; result: null };
-  /** null for unconditional operations, else whether it was applied. */
+  /** The result is null for unconditional operations. Otherwise it is true if the operation was applied. */
   KVS: { request: KVSRequest; result: boolean | null };
-  /** The ID of a new session. */
+  /** The result is the ID of the new session. */
   Session: { request: SessionRequest; result: string | null };
-  /** With errors in it nothing was applied. */
+  /** If the result contains errors, nothing was applied. */
   Txn: { request: TxnRequest; result: TxnResponse };
   Tombstone: { request: TombstoneRequest; result: null };
   Coordinate: { request: readonly NodeCoordinate[]; result: null };
   PreparedQuery: { request: PreparedQueryRequest; result: null };
-  /** With CAS whether it was written, else null. */
+  /** With CAS, the result is true if the config was written. Without CAS, it is null. */
   Autopilot: { request: AutopilotSetConfigRequest; result: boolean | null };
   Intention: { request: IntentionRequest; result: null };
-  /** Whether it was written; null for `set-config` without an index, the number of `increment-provider-serial`. */
+  /**
+   * The result is true if the write happened, null for `set-config` without an index, and the serial number for
+   * `increment-provider-serial`.
+   */
   ConnectCA: { request: CARequest; result: boolean | number | null };
-  /** The command's own index. */
+  /** The result is the command's log index. */
   ConnectCALeaf: { request: CALeafRequest; result: number };
-  /** Whether it was written; null for `delete`. */
+  /** The result is true if the entry was written, and null for `delete`. */
   ConfigEntry: { request: ConfigEntryRequest; result: boolean | null };
-  /** true for `upsert`, null for `delete`. */
+  /** The result is true for `upsert` and null for `delete`. */
   FederationState: { request: FederationStateRequest; result: boolean | null };
 }
 

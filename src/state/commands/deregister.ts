@@ -1,5 +1,6 @@
 /**
- * Deregister: a service with its checks, a check, or a node with everything. What is unknown is gone already.
+ * Applies a Deregister command, which removes a service with its checks, a single check, or a whole node. Removing
+ * something that does not exist succeeds.
  */
 import type { DeregisterRequest } from '../../model/index.ts';
 import type { Transaction } from '../storage/transaction.ts';

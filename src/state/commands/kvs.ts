@@ -1,6 +1,6 @@
 /**
- * KVS: set, compare-and-set, delete, compare-and-delete, delete a tree, lock, unlock. The rules, odd ones included,
- * are Consul's.
+ * Applies KVS commands: set, compare-and-set, delete, compare-and-delete, delete-tree, lock and unlock. The semantics
+ * match Consul's, including its quirks.
  */
 import type { ByteString } from '../../lib/index.ts';
 import { CallError, type DirEntry, type KVSRequest } from '../../model/index.ts';
@@ -45,12 +45,12 @@ export function applyKvs(tables: LockTables, tx: Transaction, request: KVSReques
   }
 }
 
-/** Keeps the holder but takes the lock index of the request, which a plain set leaves at 0. */
+/** Keeps the lock holder but stores the request's lock index, which is 0 for a plain set. */
 export function set(tables: KvTables, tx: Transaction, wanted: Wanted): void {
   write(tables, tx, wanted, wanted.LockIndex ?? 0, tables.kv.get(wanted.Key)?.Session ?? '');
 }
 
-/** Writes the row unless it says the same already. */
+/** Writes the entry unless it is unchanged. */
 function write({ kv, rows }: KvTables, tx: Transaction, wanted: Wanted, LockIndex: number, Session: string): void {
   const before = kv.get(wanted.Key);
   const Value = wanted.Value && wanted.Value.length > 0 ? wanted.Value : null;
@@ -77,9 +77,9 @@ function write({ kv, rows }: KvTables, tx: Transaction, wanted: Wanted, LockInde
 }
 
 /**
- * Takes the lock of a key and writes it. The holder may do so again and keeps its lock index; every new holder gets the
- * next one.
- * @returns false when another session holds it.
+ * Acquires the lock on a key and writes the key. The lock index increases for each new holder and stays the same when
+ * the current holder locks again.
+ * @returns false if another session holds the lock.
  */
 export function lock(tables: LockTables, tx: Transaction, wanted: Wanted): boolean {
   const session = wanted.Session ?? '';
@@ -95,8 +95,8 @@ export function lock(tables: LockTables, tx: Transaction, wanted: Wanted): boole
 }
 
 /**
- * Gives the lock up and writes the key; the lock index stays.
- * @returns false when the session does not hold it.
+ * Releases the lock and writes the key. The lock index is unchanged.
+ * @returns false if the session does not hold the lock.
  */
 export function unlock(tables: KvTables, tx: Transaction, wanted: Wanted): boolean {
   const session = wanted.Session ?? '';
@@ -107,14 +107,14 @@ export function unlock(tables: KvTables, tx: Transaction, wanted: Wanted): boole
   return true;
 }
 
-/** Frees a locked key whose session has ended; its value stays. */
+/** Releases the lock of a key whose session has ended, and keeps the value. */
 export function releaseKey(tables: KvTables, tx: Transaction, key: ByteString): void {
   const before = tables.kv.get(key);
   if (before !== undefined) write(tables, tx, before, before.LockIndex, '');
 }
 
 export function compareAndSet(tables: KvTables, tx: Transaction, wanted: Wanted): boolean {
-  // 0 means: only when it does not exist.
+  // Index 0 matches only a key that does not exist.
   if ((tables.kv.get(wanted.Key)?.ModifyIndex ?? 0) !== (wanted.ModifyIndex ?? 0)) return false;
   set(tables, tx, wanted);
   return true;
@@ -126,7 +126,7 @@ export function deleteKey({ kv, rows }: KvTables, tx: Transaction, key: ByteStri
   kv.remove(rows, tx, key);
 }
 
-/** What does not exist counts as deleted, whatever index was given. */
+/** Succeeds for a key that does not exist, regardless of the given index. */
 export function compareAndDelete(tables: KvTables, tx: Transaction, wanted: Wanted): boolean {
   const before = tables.kv.get(wanted.Key);
   if (before === undefined) return true;
@@ -135,7 +135,7 @@ export function compareAndDelete(tables: KvTables, tx: Transaction, wanted: Want
   return true;
 }
 
-/** One tombstone for the whole prefix; none for the empty prefix, whose index is the table's anyway. */
+/** Writes one tombstone for the whole prefix. The empty prefix needs none, because it uses the table's index. */
 export function deleteTree({ kv, rows }: KvTables, tx: Transaction, prefix: ByteString): void {
   const keys: ByteString[] = [];
   kv.forPrefix(prefix, (entry) => {

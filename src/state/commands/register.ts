@@ -1,6 +1,6 @@
 /**
- * Register: a node, perhaps a service on it, perhaps checks, in one piece. What is equal to the stored row is not
- * written and keeps its index, so that agents can repeat themselves for free.
+ * Applies a Register command, which atomically writes a node and optionally a service and checks. Unchanged rows are
+ * not rewritten and keep their index, so repeated registrations from agents are cheap.
  */
 import {
   CallError,
@@ -49,7 +49,7 @@ export function applyRegister(tables: CatalogTables, tx: Transaction, request: R
   return null;
 }
 
-/** Says which part of the registration failed. */
+/** Runs `step` and wraps the message of a CallError to name the part of the registration that failed. */
 function explained(before: string, after: string, step: () => void): void {
   try {
     step();
@@ -59,8 +59,8 @@ function explained(before: string, after: string, step: () => void): void {
 }
 
 /**
- * Writes the node unless it says the same already.
- * @throws CallError when the name belongs to another node that is alive.
+ * Writes the node unless it is unchanged.
+ * @throws CallError if the name belongs to another live node.
  */
 export function ensureNode(tables: CatalogTables, tx: Transaction, wanted: Unindexed<Node>): void {
   const existing = tables.catalog.node(wanted.Node);
@@ -70,9 +70,9 @@ export function ensureNode(tables: CatalogTables, tx: Transaction, wanted: Unind
 }
 
 /**
- * Decides which stored node, if any, the wanted one is; renames and take-overs are settled here.
- * @returns the CreateIndex to go on with.
- * @throws CallError when the name belongs to another node that is alive.
+ * Finds the stored node, if any, that the request refers to, and handles renames and name takeovers.
+ * @returns the CreateIndex to keep.
+ * @throws CallError if the name belongs to another live node.
  */
 function claimIdentity(
   tables: CatalogTables,
@@ -86,7 +86,7 @@ function claimIdentity(
   if (known?.node.Node === wanted.Node) return known.node.CreateIndex;
   const owner = named?.node;
   if (owner !== undefined && owner.ID.toLowerCase() !== wanted.ID.toLowerCase() && isAlive(named!)) {
-    // A node that never said its id may be given one; a rename may not take its name.
+    // A node without an ID may be assigned one, but another node may not be renamed to its name.
     if (owner.ID !== '' || known !== undefined) {
       throw new CallError(
         `Error while renaming Node ID: "${wanted.ID}": Node name ${wanted.Node} ` +
@@ -100,15 +100,15 @@ function claimIdentity(
   return CreateIndex;
 }
 
-/** Whether gossip holds the node for alive, or at least not for dead. */
+/** Returns true if the node has a Serf health check that is not critical. */
 function isAlive(entry: NodeEntry): boolean {
   const check = entry.checks.map.get(serfHealthCheckId.toLowerCase());
   return check !== undefined && check.Status !== 'critical';
 }
 
 /**
- * Writes the service on a node unless it says the same already.
- * @throws CallError when the node is unknown or the metadata is not valid.
+ * Writes the service to a node unless it is unchanged.
+ * @throws CallError if the node is unknown or the metadata is invalid.
  */
 export function ensureService(
   tables: CatalogTables,
@@ -140,12 +140,12 @@ export function ensureService(
   writeService(tables, tx, node, Object.freeze({ ...wanted, CreateIndex, ModifyIndex: tx.index }));
 }
 
-/** In place of weights that are not given or not valid. */
+/** Replaces missing or invalid weights. */
 const defaultWeights = Object.freeze({ Passing: 1, Warning: 1 });
 
 /**
- * Writes the check unless it says the same already; a critical one ends the sessions bound to it in any case.
- * @throws CallError when its node or service is unknown.
+ * Writes the check unless it is unchanged. A critical check always ends the sessions that are bound to it.
+ * @throws CallError if its node or service is unknown.
  */
 export function ensureCheck(tables: CatalogTables, tx: Transaction, check: Unindexed<HealthCheck>): void {
   const entry = tables.catalog.node(check.Node);
@@ -168,7 +168,7 @@ export function ensureCheck(tables: CatalogTables, tx: Transaction, check: Unind
   };
   const before = entry.checks.map.get(wanted.CheckID.toLowerCase());
   if (before !== undefined && sameRecord(before, wanted, checkIgnored)) {
-    // The peer moves the table's row even so, visible in every answer that carries it.
+    // Consul raises the checks index even for an unchanged check, and clients can see that index.
     tables.rows.move(tx, 'checks');
   } else {
     const CreateIndex = before?.CreateIndex ?? tx.index;

@@ -1,7 +1,4 @@
-/**
- * How sessions begin and end inside a transaction: the row, the locks that go with it, the index rows that move and the
- * watchers that wake.
- */
+/** Creates and ends sessions inside a transaction, including their locks, index updates and watcher notifications. */
 import type { Session } from '../../model/index.ts';
 import type { Transaction } from '../storage/transaction.ts';
 import { watchKeys } from '../storage/watches.ts';
@@ -21,7 +18,7 @@ export function writeSession({ sessions, rows }: SessionTables, tx: Transaction,
   tx.sessionChanges.push({ kind: 'created', session });
 }
 
-/** Ends the session: what it held is released, or deleted with a tombstone; its prepared queries go with it. */
+/** Ends the session and deletes its prepared queries. Its locked keys are released, or deleted with a tombstone. */
 export function endSession(tables: SessionTables, tx: Transaction, session: Session): void {
   const heldKeys = tables.kv.heldBy(session.ID);
   removeRow(tables, tx, session);
@@ -33,7 +30,7 @@ export function endSession(tables: SessionTables, tx: Transaction, session: Sess
   tx.sessionChanges.push({ kind: 'ended', session, heldKeys });
 }
 
-/** Deletes the row and leaves its locks as they are. */
+/** Deletes the session without releasing its locks. */
 export function removeSessionRow(tables: SessionTables, tx: Transaction, session: Session): void {
   removeRow(tables, tx, session);
   tx.sessionChanges.push({ kind: 'ended', session, heldKeys: [] });
@@ -43,7 +40,7 @@ export function endSessionsOfNode(tables: SessionTables, tx: Transaction, node: 
   for (const session of tables.sessions.ofNode(node)) endSession(tables, tx, session);
 }
 
-/** For a check that is critical, or gone. */
+/** Ends the sessions of a check that became critical or was deleted. */
 export function endSessionsOfCheck(tables: SessionTables, tx: Transaction, node: string, checkId: string): void {
   for (const session of tables.sessions.ofCheck(node, checkId)) endSession(tables, tx, session);
 }

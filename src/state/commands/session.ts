@@ -1,5 +1,5 @@
 /**
- * Session: create one on a node that is registered, bound to checks that are there and not critical; or destroy one.
+ * Applies a Session command. Creating a session requires a registered node and checks that exist and are not critical.
  * Destroying an unknown session succeeds.
  */
 import { CallError, type Session, sessionBehaviors, sessionCheckIds, type SessionRequest } from '../../model/index.ts';

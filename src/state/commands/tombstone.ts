@@ -1,6 +1,6 @@
 import type { Transaction } from '../storage/transaction.ts';
 import type { KvTable } from '../tables/kv.ts';
-/** Tombstone: forgets deletions that every watcher has had time to see. */
+/** Applies a Tombstone command, which removes tombstones that are old enough for every watcher to have seen them. */
 import type { TombstoneRequest } from './command.ts';
 
 export function applyTombstone({ kv }: { readonly kv: KvTable }, tx: Transaction, request: TombstoneRequest): null {

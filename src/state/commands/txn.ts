@@ -1,6 +1,6 @@
 /**
- * Txn: operations in order, each seeing what those before it wrote, all at one index. Every operation is tried, so that
- * the answer names everything that is wrong; if anything is, nothing stays.
+ * Applies a Txn command. Operations run in order at one index, and each sees the writes before it. All operations are
+ * attempted so that the response lists every error. Any error rolls back the whole transaction.
  */
 import { byteStringToUtf8, goQuote } from '../../lib/index.ts';
 import {
@@ -38,7 +38,7 @@ export function applyTxn(tables: TxnTables, tx: Transaction, request: TxnRequest
   return response;
 }
 
-/** Runs the operations without taking anything back. */
+/** Runs the operations and does not roll back on errors. */
 export function runTxn(tables: TxnTables, tx: Transaction, ops: readonly TxnOp[]): TxnResponse {
   const results: TxnResult[] = [];
   const errors: TxnError[] = [];
@@ -70,7 +70,7 @@ function runKv(tables: CatalogTables, tx: Transaction, { Verb, DirEnt }: TxnKVOp
   const { Key } = DirEnt;
   const key = goQuote(byteStringToUtf8(Key));
   const found = tables.kv.get(Key);
-  /** The written row; its value is the caller's own and stays away. */
+  /** Returns the written entry without its value, which the caller already has. */
   const written = (): readonly TxnResult[] => [withoutValue(tables.kv.get(Key)!)];
   switch (Verb) {
     case 'set':
@@ -232,7 +232,7 @@ function runCheck(tables: CatalogTables, tx: Transaction, { Verb, Check: wanted 
   }
 }
 
-/** The peer deletes the row and nothing else: locks stay, in the name of a session that is gone. */
+/** As in Consul, only the session row is deleted. Its keys stay locked by the deleted session. */
 function runSession(tables: CatalogTables, tx: Transaction, { Verb, Session }: TxnSessionOp): readonly TxnResult[] {
   if (Verb !== 'delete') throw new CallError(`unknown Session verb ${goQuote(Verb)}`);
   const session = tables.sessions.get(Session.ID ?? '');
@@ -245,12 +245,12 @@ interface Indexed {
   readonly ModifyIndex: number;
 }
 
-/** Whether a compare-and-set may write: 0 means only where nothing is. */
+/** Returns true if a compare-and-set may write. Index 0 matches only a row that does not exist. */
 function fits(stored: Indexed | undefined, index = 0): boolean {
   return (stored?.ModifyIndex ?? 0) === index;
 }
 
-/** Whether a compare-and-delete may delete; unlike a key, a row that is not there does not count as deleted. */
+/** Returns true if a compare-and-delete may delete. Unlike for KV keys, it fails for a row that does not exist. */
 function isExactly(stored: Indexed | undefined, index = 0): boolean {
   return stored !== undefined && stored.ModifyIndex === index;
 }
@@ -259,7 +259,7 @@ function demand(holds: boolean, text: string): void {
   if (!holds) throw new CallError(text);
 }
 
-/** Without the indexes of the operation, which are not those of the row. */
+/** Strips the request's indexes, which must not be stored in the row. */
 function unindexed<T extends { readonly CreateIndex?: number; readonly ModifyIndex?: number }>(
   given: T,
 ): Omit<T, 'CreateIndex' | 'ModifyIndex'> {

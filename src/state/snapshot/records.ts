@@ -1,6 +1,6 @@
 /**
- * A snapshot is a header and then one record after the other: a byte that says what it is, and its msgpack. Bytes up to
- * 127 are msgpack numbers themselves, so the whole is a row of values.
+ * Defines the snapshot format: a header followed by records, each a type byte and a msgpack value. Bytes up to 127 are
+ * valid msgpack integers, so the whole snapshot is a sequence of msgpack values.
  */
 import { opt, record, type Shape, shapes } from '../../codec/index.ts';
 import type { HealthCheck, NodeService, RaftIndex, RegisterRequest } from '../../model/index.ts';
@@ -32,12 +32,12 @@ import type { IndexRow } from '../storage/index-rows.ts';
 const { bytes, fullList, index, list, nullable, str, uint64 } = shapes;
 
 export interface SnapshotHeader {
-  /** The greatest of the index rows; not an index of the log. */
+  /** The highest value of all index rows. It is not the index of the last log entry. */
   readonly LastIndex: number;
 }
 export const header = record<SnapshotHeader>({ LastIndex: index });
 
-/** A node alone, or with one service, or with one check. */
+/** A node, optionally with one service or one check. */
 export type SnapshotRegister = Omit<RegisterRequest, 'Service' | 'Check' | 'Checks'> &
   RaftIndex & {
     readonly Service?: NodeService | null;
@@ -54,7 +54,7 @@ const waitingChunk = record<WaitingChunk>({
 });
 const waitingList = list(nullable(waitingChunk));
 type WaitingMap = ReadonlyMap<bigint, readonly (WaitingChunk | null)[]>;
-/** Keys are numbers here and nowhere else. */
+/** This is the only map with numeric keys. */
 const waitingMap: Shape<WaitingMap> = {
   write: (writer, value) => {
     writer.mapHeader(value.size);
@@ -73,7 +73,7 @@ const waitingMap: Shape<WaitingMap> = {
   zero: new Map(),
 };
 
-/** Everything that a snapshot may hold, by the number in front of it. */
+/** All record types of a snapshot, with their type bytes. */
 export const recordShapes = {
   register: {
     number: 0,
@@ -88,14 +88,14 @@ export const recordShapes = {
   },
   key: { number: 2, shape: dirEntry },
   session: { number: 3, shape: session },
-  /** Only read: of servers that had not upgraded their tokens. */
+  /** Never written. It comes from servers that have not upgraded their tokens. */
   legacyAcl: { number: 4, shape: legacyAcl },
-  /** A key that is no more: only Key and ModifyIndex count. */
+  /** A deleted key. Only Key and ModifyIndex are used. */
   tombstone: { number: 5, shape: dirEntry },
   coordinates: { number: 6, shape: fullList(nodeCoordinate) },
   query: { number: 7, shape: preparedQuery },
   autopilot: { number: 9, shape: autopilotConfig },
-  /** Only read: when the tokens were bootstrapped, of old servers. */
+  /** Never written. Old servers use it for the index of the ACL bootstrap. */
   legacyBootstrap: { number: 11, shape: record<{ readonly ModifyIndex: number }>({ ModifyIndex: index }) },
   intention: { number: 12, shape: intention },
   caRoot: { number: 13, shape: caRoot },

@@ -1,7 +1,7 @@
 /**
- * Makes a state from a snapshot, piece by piece beside the state in use, which is replaced in one step at the end. Rows
- * keep their indexes; what is not in a snapshot (who is bound to which check, which key is held by whom, look-ups by
- * name) follows from the rows.
+ * Restores a state from a snapshot stream. The new state is built next to the current one and replaces it atomically at
+ * the end. Rows keep their indexes. Secondary indexes (sessions by check, lock holders, lookups by name) are rebuilt
+ * from the rows.
  */
 import {
   decodeShape,
@@ -22,7 +22,7 @@ import { newTables, type Tables } from '../tables.ts';
 import { bootstrapRow } from '../tables/acl.ts';
 import { header, recordNameOf, recordShapes, type RecordName, type RecordOf } from './records.ts';
 
-/** Longest record, bytes: larger than any value that a log entry holds. */
+/** The maximum record size in bytes. It exceeds any value that a log entry can hold. */
 const recordBytesMax = 1024 ** 3;
 
 /**
@@ -31,7 +31,7 @@ const recordBytesMax = 1024 ** 3;
  */
 const recordOptions: ReadOptions = { stored: true, clampUnsigned: true };
 
-/** What was given is no snapshot, or not one that this version can take over. */
+/** The input is not a snapshot, or this version cannot restore it. */
 export class SnapshotError extends Error {
   constructor(problem: string, options?: { cause?: unknown }) {
     super(`cannot restore the snapshot: ${problem}`, options);
@@ -47,7 +47,7 @@ interface Target {
   readonly tables: Tables;
   readonly lastIndex: number;
   readonly chunks: ChunkAssembler;
-  /** A write with an index of its own; nobody watches it. */
+  /** Creates a transaction at the given index. It has no watchers. */
   readonly at: (index?: number) => Transaction;
 }
 
@@ -89,7 +89,7 @@ const restorers: Restorers = {
   },
 };
 
-/** The node is repeated with each service and check, and written once. */
+/** Every service and check record repeats its node, which is written only once. */
 function restoreRegistration({ tables, at, lastIndex }: Target, given: RecordOf<'register'>): void {
   const { catalog } = tables;
   const node: Node = {
@@ -99,7 +99,7 @@ function restoreRegistration({ tables, at, lastIndex }: Target, given: RecordOf<
     Datacenter: given.Datacenter,
     TaggedAddresses: given.TaggedAddresses ?? null,
     Meta: given.NodeMeta ?? null,
-    // Snapshots of old servers know no index of nodes.
+    // Snapshots from old servers have no node indexes.
     CreateIndex: given.CreateIndex || lastIndex,
     ModifyIndex: given.CreateIndex === 0 ? lastIndex : given.ModifyIndex,
   };
@@ -121,10 +121,10 @@ function restoreRegistration({ tables, at, lastIndex }: Target, given: RecordOf<
   }
 }
 
-/** What a whole snapshot has become. */
+/** The result of a complete restore. */
 export interface Restored {
   readonly tables: Tables;
-  /** The greatest index any row of the state has. */
+  /** The highest index of any row in the state. */
   readonly lastIndex: number;
   readonly chunks: ChunkAssembler;
 }
@@ -135,7 +135,7 @@ export class SnapshotRestore {
   readonly #tables = newTables();
   readonly #chunks = new ChunkAssembler();
   #lastIndex: number | undefined;
-  /** Of the record whose value comes next. */
+  /** The type of the record whose value comes next. */
   #type: RecordName | undefined;
 
   constructor() {
@@ -154,7 +154,7 @@ export class SnapshotRestore {
     }
   }
 
-  /** @throws SnapshotError when the snapshot is cut off. */
+  /** @throws SnapshotError if the snapshot is truncated. */
   finish(): Restored {
     if (this.#lastIndex === undefined || this.#type !== undefined || this.#stream.bufferedBytes > 0) {
       throw new SnapshotError('it ends in the middle of a record; fetch it again');

@@ -1,6 +1,6 @@
 /**
- * Writes the state as the peer's snapshot. What is written was there when it began, because rows never change; so it
- * may be written in pieces while commands go on being applied.
+ * Writes the state in Consul's snapshot format. Rows are immutable, so the output reflects the state at the start and
+ * can be streamed while further commands are applied.
  */
 import { encodeShape, MsgpackWriter, type Shape } from '../../codec/index.ts';
 import type { ConfigEntry, Node } from '../../model/index.ts';
@@ -8,12 +8,12 @@ import type { ChunkAssembler } from '../commands/chunks.ts';
 import type { StateSnapshot } from '../store.ts';
 import { header, type RecordName, type RecordOf, recordShapes, type SnapshotRecord } from './records.ts';
 
-/** A piece ends with the record that makes it this long, bytes. */
+/** A buffer is emitted after the record that brings it to this many bytes. */
 const pieceBytes = 64 * 1024;
-/** Room for that record: without it each piece would be copied into a buffer twice as large. */
+/** Extra capacity for that last record. Without it, every buffer would be copied into one of twice the size. */
 const recordBytesUsual = 4 * 1024;
 
-/** @param chunks commands that have come in part. */
+/** @param chunks the chunks of incomplete commands. */
 export function* writeSnapshot(
   snapshot: StateSnapshot,
   chunks: ReturnType<ChunkAssembler['snapshot']> = new Map(),
@@ -31,7 +31,7 @@ export function* writeSnapshot(
   if (writer.length > 0) yield writer.bytes();
 }
 
-/** All records in the peer's order, which puts what others refer to first and the index rows behind everything. */
+/** Yields all records in Consul's order: referenced rows come before the rows that use them, and index rows follow. */
 function* recordsOf(
   snapshot: StateSnapshot,
   ChunkMap: ReturnType<ChunkAssembler['snapshot']>,
@@ -46,7 +46,7 @@ function* recordsOf(
   yield* each('policy', snapshot.acl.policies);
   yield* each('role', snapshot.acl.roles);
   yield* each('bindingRule', snapshot.acl.bindingRules);
-  // The peer writes the first only, and loses the others: that need not be copied.
+  // Consul writes only the first auth method and loses the rest. That bug is not reproduced here.
   yield* each('authMethod', snapshot.acl.authMethods);
   yield* each('key', snapshot.kv.entries());
   for (const { Key, ModifyIndex } of snapshot.kv.tombstones()) {
@@ -74,7 +74,7 @@ function* each<N extends RecordName>(type: N, values: Iterable<RecordOf<N>>): Ge
   for (const value of values) yield { type, value } as SnapshotRecord;
 }
 
-/** A snapshot says nothing of how the entry came about. */
+/** A snapshot does not record the operation that wrote the entry. */
 function entryRequest(Entry: ConfigEntry): RecordOf<'configEntry'> {
   return { Op: '' as RecordOf<'configEntry'>['Op'], Datacenter: '', Entry };
 }

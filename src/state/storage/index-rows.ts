@@ -1,55 +1,55 @@
 /**
- * The index of an answer tells a watcher whether anything it can see has changed. Rows hold the log index of the last
- * write per table, per service and per kind; clients see them, so they move exactly as the peer's do.
+ * Index rows hold the log index of the last write for each table, service and service kind. Blocking queries use them
+ * to detect changes. Clients see these indexes, so they must rise exactly as they do in Consul.
  */
 import { OrderedMap } from './ordered-map.ts';
 import type { Transaction } from './transaction.ts';
 
 export interface IndexRow {
-  /** As last written: `nodes`, `service.web`. */
+  /** The key in the case of its last write, such as `nodes` or `service.web`. */
   readonly Key: string;
   readonly Value: number;
 }
 
 export const serviceLastExtinction = 'service_last_extinction';
 export const serviceRow = (name: string): string => `service.${name}`;
-/** `typical` stands for the empty kind. */
+/** The empty kind is named `typical`. */
 export const kindRow = (kind: string): string => `service_kind.${kind === '' ? 'typical' : kind}`;
 
 export class IndexRows {
-  /** By lower-cased key: names compare without regard to case. */
+  /** Rows by lower-cased key, because names are case-insensitive. */
   readonly #rows = new Map<string, IndexRow>();
-  /** The same in order, for snapshots. */
+  /** The same rows sorted by key, for snapshots. */
   readonly #inOrder = new OrderedMap<IndexRow>();
 
   #highest = 0;
 
-  /** While a snapshot is restored a row only rises: records stand in order of names, not of indexes. */
+  /** During a restore a row can only rise, because snapshot records are ordered by name and not by index. */
   restoring = false;
 
-  /** 0 when the row was never written. */
+  /** Returns 0 if the row was never written. */
   get(key: string): number {
     return this.#rows.get(key)?.Value ?? this.#rows.get(key.toLowerCase())?.Value ?? 0;
   }
 
-  /** The greatest of the rows. */
+  /** Returns the highest value of the given rows. */
   max(...keys: readonly string[]): number {
     let value = 0;
     for (const key of keys) value = Math.max(value, this.get(key));
     return value;
   }
 
-  /** The greatest that any row has had; there are as many rows as names of services, so it is kept. */
+  /** The highest value that any row has had. It is cached because there is one row per service name. */
   get highest(): number {
     return this.#highest;
   }
 
-  /** Moves the row to the transaction's index. */
+  /** Sets the row to the transaction's index. */
   move(tx: Transaction, key: string): void {
     this.set(tx, key, tx.index);
   }
 
-  /** Moves the row to a value that is not the transaction's index. */
+  /** Sets the row to an explicit value. */
   set(tx: Transaction, key: string, value: number): void {
     const lower = key.toLowerCase();
     const before = this.#rows.get(lower);
@@ -63,7 +63,7 @@ export class IndexRows {
     });
   }
 
-  /** Takes over a row of a snapshot, which is right whatever the records have made of it. */
+  /** Restores a row from a snapshot. It overrides the value that restoring the other records produced. */
   restore(row: IndexRow): void {
     this.#put(row.Key.toLowerCase(), Object.freeze(row));
   }
@@ -76,7 +76,7 @@ export class IndexRows {
     tx.onRollback(() => this.#putBack(lower, before));
   }
 
-  /** All rows as they are at this call, ordered by key; costs nothing until they are gone through. */
+  /** Returns a point-in-time view of all rows, ordered by key. The call is O(1) and the iteration is lazy. */
   all(): Iterable<IndexRow> {
     return this.#inOrder.valuesOfNow();
   }

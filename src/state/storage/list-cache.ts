@@ -1,39 +1,39 @@
 import { atOnce } from '../../interfaces/index.ts';
 /**
- * The values of an ordered map as one frozen list of rows: the same object until one of them changes. A short list is
- * made anew then. Of a long one only what has changed is, and all others are taken over; the first is made in steps, so
- * that the event loop need not wait for it.
+ * Caches the values of an ordered map as a frozen array of rows, which keeps its identity until a row changes. A short
+ * list is then rebuilt, while a long list reuses its unchanged rows. Long lists can be built in steps, so that they do
+ * not block the event loop.
  */
 import { frozenList, sorting } from '../../lib/index.ts';
 import type { Ordered } from './ordered-map.ts';
 
-/** The answer without rows, everywhere. */
+/** The shared empty result. */
 export const noRows: readonly never[] = Object.freeze([]);
 
-/** What is listed of values, and where a row stands in their map. */
+/** Maps a value to its row, and a row back to its key in the map. */
 export interface Listed<V, R> {
   readonly rowOf: (value: V) => R;
   readonly keyOf: (row: R) => string;
-  /** Makes in steps what a row consists of, where that may be long itself. */
+  /** Builds the contents of a row in steps, for rows that contain long lists themselves. */
   readonly making?: (value: V) => Generator<void, void>;
 }
 
-/** Shorter lists are made in a fraction of a millisecond. */
+/** Shorter lists are built in a fraction of a millisecond. */
 export const longMin = 1000;
-/** When one in so many rows has changed, a long list is given up: most of it may never be read again. */
+/** A long list is discarded once one in this many rows has changed, because it may never be read again. */
 const changedMin = 4;
-/** For so many changes a long list is copied, half a millisecond for each; with more it is gone through. */
+/** Up to this many changes are spliced into a long list, at 0.5 ms per copy. More changes are merged in one pass. */
 const fewChangesMax = 8;
-/** Rows that are taken over in one step: it takes some microseconds. */
+/** The number of unchanged rows that one step copies. A step takes a few microseconds. */
 const takenMax = 512;
 
 export class Listing<V, R> {
   readonly #values: Ordered<V>;
   readonly #listed: Listed<V, R>;
   #rows: readonly R[] | undefined;
-  /** Of a long list: keys whose rows have changed since it was made. */
+  /** The keys that have changed since the list was built. They are tracked only for long lists. */
   #changed: Set<string> | undefined;
-  /** The list that is being made in steps, by all together who wait for it, and what has changed since it was begun. */
+  /** The build in progress, which all waiting readers share, and the keys that have changed since it started. */
   #next: { readonly work: Generator<void, void>; readonly changed: Set<string> } | undefined;
 
   constructor(values: Ordered<V>, listed: Listed<V, R>) {
@@ -55,7 +55,7 @@ export class Listing<V, R> {
     }
   }
 
-  /** A row has come, gone or changed. */
+  /** Records that a row was added, removed or changed. */
   touch(key: string): void {
     this.#next?.changed.add(key);
     if (this.#rows === undefined) return;
@@ -66,8 +66,8 @@ export class Listing<V, R> {
   }
 
   /**
-   * Makes a long list in steps, or what has changed in it; {@link rows} then makes what changes between them.
-   * @returns undefined when that has little to do.
+   * Builds or updates a long list in steps. {@link rows} then applies the changes that happened between the steps.
+   * @returns undefined if there is too little work to need steps.
    */
   making(): Generator<void, void> | undefined {
     if (this.#rows === undefined) {
@@ -78,7 +78,7 @@ export class Listing<V, R> {
     return this.#changed.size > fewChangesMax ? this.#goingOn() : this.#patching(this.#changed);
   }
 
-  /** One step, but one of its own: an answer may need several lists. */
+  /** Patches the list in a separate step, because one response may need several lists. */
   *#patching(changed: Iterable<string>): Generator<void, void> {
     if (this.#listed.making !== undefined) yield* this.#makingParts(this.#valuesAt(changed));
     yield;
@@ -92,11 +92,11 @@ export class Listing<V, R> {
       this.#next = { work: this.#renewing(changed), changed };
     }
     const next = this.#next;
-    // It is another one, or none, when somebody could not wait and has made the list.
+    // The build is cleared or replaced if another reader has built the list synchronously in the meantime.
     while (this.#next === next && next.work.next().done !== true) yield;
   }
 
-  /** @param changed gets the keys of what changes meanwhile. */
+  /** @param changed collects the keys that change during the build. */
   *#renewing(changed: Set<string>): Generator<void, void> {
     const rows =
       this.#rows === undefined ? yield* this.#listing() : yield* this.#mending(this.#rows, this.#changed ?? noRows);
@@ -144,7 +144,7 @@ export class Listing<V, R> {
     return patched;
   }
 
-  /** What the rows of some values consist of. */
+  /** Builds the contents of the rows for the given values. */
   *#makingParts(values: readonly V[]): Generator<void, void> {
     for (const value of values) {
       yield* this.#listed.making!(value);
@@ -152,12 +152,12 @@ export class Listing<V, R> {
     }
   }
 
-  /** Without those that are gone. */
+  /** Returns the values of the keys that still exist. */
   #valuesAt(keys: Iterable<string>): V[] {
     return [...keys].map((key) => this.#values.get(key)).filter((value) => value !== undefined);
   }
 
-  /** @param changed since the making of `rows` was begun. */
+  /** @param changed the keys that have changed since the build of `rows` started. */
   #take(rows: readonly R[], changed?: Set<string>): void {
     this.#rows = rows.length === 0 ? noRows : frozenList(rows);
     const hasChanged = changed !== undefined && changed.size > 0;
@@ -166,7 +166,7 @@ export class Listing<V, R> {
   }
 }
 
-/** Where the first row stands whose key is not before `key`. */
+/** Returns the position of the first row whose key is not less than `key`. */
 function placeOf<R>(rows: readonly R[], key: string, keyOf: (row: R) => string, from: number): number {
   let low = from;
   let high = rows.length;

@@ -1,11 +1,11 @@
 /**
- * A map ordered by key, with ranges and an O(1) copy: a B+ tree whose copies share their pages until written.
- * Everything that is listed in order (nodes, instances, checks, KV keys) lives in one.
+ * A map that is sorted by key, with range queries and O(1) clones. It is a copy-on-write B+ tree. All sorted
+ * collections (nodes, instances, checks, KV keys) use it.
  */
 import sortedBTree from 'sorted-btree';
 
 type BTree<V> = InstanceType<typeof sortedBTree.default<string, V>>;
-// The package is CommonJS: some loaders hand out its `default`, others the exports object around it.
+// The package is CommonJS. Some loaders return its `default` export, and others return the whole exports object.
 const exported = sortedBTree as { readonly default?: typeof sortedBTree.default };
 const BTree = exported.default ?? (sortedBTree as unknown as typeof sortedBTree.default);
 
@@ -15,7 +15,7 @@ function compare(a: string, b: string): number {
 
 const codeUnitMax = 0xffff;
 
-/** The range of the keys that begin with `prefix`, as the tree's range methods take it. */
+/** Returns the range of keys that start with `prefix`, as arguments for the tree's range methods. */
 function rangeOf<V>(tree: BTree<V>, prefix: string): readonly [low: string, high: string, includeHigh: boolean] {
   for (let at = prefix.length - 1; at >= 0; at--) {
     const unit = prefix.charCodeAt(at);
@@ -25,24 +25,24 @@ function rangeOf<V>(tree: BTree<V>, prefix: string): readonly [low: string, high
   return [prefix, highest < prefix ? prefix : highest, true];
 }
 
-/** What is listed in order: a map, or a part of one. */
+/** A sorted collection: a whole map or a prefix view of one. */
 export interface Ordered<V> {
-  /** Whether there are so many. */
+  /** Returns true if there are at least `count` values. */
   holds(count: number): boolean;
   get(key: string): V | undefined;
   /** Values in key order, as a new array. */
   values(): V[];
-  /** Values in key order as they are at this call, to be gone through when there is time. */
+  /** Returns a point-in-time view of the values in key order, which can be iterated later. */
   valuesOfNow(): Iterable<V>;
 }
 
 export class OrderedMap<V> implements Ordered<V> {
   /**
-   * From the second key on. Most maps never get one (the checks of an instance, the instances at an address), and a tree
-   * takes 500 bytes.
+   * The tree is created for the second key. It takes 500 bytes, and most maps (the checks of an instance, the instances
+   * at an address) never have more than one key.
    */
   #tree: BTree<V> | undefined;
-  /** Until then. */
+  /** The single entry while there is no tree. */
   #onlyKey: string | undefined;
   #onlyValue: V | undefined;
 
@@ -77,18 +77,18 @@ export class OrderedMap<V> implements Ordered<V> {
     return this.#tree?.valuesArray() ?? (this.#onlyKey === undefined ? [] : [this.#onlyValue as V]);
   }
 
-  /** Values in key order, one by one. The map must not be changed meanwhile; a copy is not. */
+  /** Iterates over the values in key order. The map must not change during iteration; use a clone if it might. */
   eachValue(): IterableIterator<V> {
     return (this.#tree ?? this.values()).values();
   }
 
-  /** O(1), as {@link clone}. */
+  /** O(1), like {@link clone}. */
   valuesOfNow(): Iterable<V> {
     const copy = this.clone();
     return { [Symbol.iterator]: () => copy.eachValue() };
   }
 
-  /** Pairs in key order, one by one. The map must not be changed meanwhile; a copy is not. */
+  /** Iterates over the entries in key order. The map must not change during iteration; use a clone if it might. */
   [Symbol.iterator](): IterableIterator<[string, V]> {
     return this.#tree?.entries() ?? this.#onlyPairs().values();
   }
@@ -101,7 +101,7 @@ export class OrderedMap<V> implements Ordered<V> {
     if (this.#onlyKey !== undefined) visit(this.#onlyValue as V, this.#onlyKey);
   }
 
-  /** The same for the keys that begin with `prefix`: costs what it finds. */
+  /** Like {@link forEach} for the keys that start with `prefix`. The cost is proportional to the number of matches. */
   forPrefix(prefix: string, visit: (value: V, key: string) => void): void {
     const tree = this.#grown();
     tree.forRange(...rangeOf(tree, prefix), (key, value) => {
@@ -109,7 +109,7 @@ export class OrderedMap<V> implements Ordered<V> {
     });
   }
 
-  /** The part whose keys begin with `prefix`, as it is whenever it is looked at. */
+  /** Returns a live view of the keys that start with `prefix`. */
   under(prefix: string): Ordered<V> {
     return {
       holds: (count) => {
@@ -133,12 +133,12 @@ export class OrderedMap<V> implements Ordered<V> {
   /** Up to `limit` values whose keys begin with `prefix`. */
   firstOfPrefix(prefix: string, limit: number): V[] {
     const tree = this.#grown();
-    // The tree gives one more than it is asked for.
+    // The tree returns one more pair than the limit.
     const pairs = tree.getRange(...rangeOf(tree, prefix), limit);
     return pairs.slice(0, limit).map(([, value]) => value);
   }
 
-  /** A copy that later writes do not reach. O(1); the first writes afterwards copy the pages they touch. */
+  /** Returns an independent copy in O(1). Later writes copy the pages that they modify. */
   clone(): OrderedMap<V> {
     const copy = new OrderedMap<V>();
     copy.#tree = this.#tree?.clone();
@@ -146,7 +146,7 @@ export class OrderedMap<V> implements Ordered<V> {
     return copy;
   }
 
-  /** The tree, made now if there is none. */
+  /** Returns the tree, and creates it if needed. */
   #grown(): BTree<V> {
     if (this.#tree === undefined) {
       this.#tree = new BTree<string, V>(this.#onlyPairs(), compare);

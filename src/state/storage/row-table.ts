@@ -1,6 +1,6 @@
 /**
- * A table of rows with one unique key and one index row: intentions, config entries and the like. It is read whole or
- * by key; whoever watches the table is woken by every write, whoever watches a row by writes of that row.
+ * A generic table with one unique key and one index row, used for intentions, config entries and similar records. Table
+ * watchers are notified of every write, and row watchers only of writes to their row.
  */
 import { frozenList } from '../../lib/index.ts';
 import type { IndexRows } from './index-rows.ts';
@@ -18,9 +18,9 @@ export class RowTable<T> {
   #list: readonly T[] | undefined;
 
   /**
-   * @param name of the table and of its index row.
-   * @param keyOf a row's key, as it is compared.
-   * @param nameOf another key that no two rows share, if there is one.
+   * @param name the name of the table and of its index row.
+   * @param keyOf returns the normalized key of a row.
+   * @param nameOf returns an optional second unique key.
    */
   constructor(name: string, rows: IndexRows, keyOf: (row: T) => string, nameOf?: (row: T) => string) {
     this.#name = name;
@@ -29,17 +29,17 @@ export class RowTable<T> {
     this.#nameOf = nameOf;
   }
 
-  /** All rows in key order; the same array until one changes. */
+  /** All rows in key order. The array is cached until a row changes. */
   get list(): readonly T[] {
     return (this.#list ??= frozenList(this.#byKey.values()));
   }
 
-  /** The same rows for who goes through them in turns with others: costs nothing at this call. */
+  /** A point-in-time view of all rows, for iteration in time slices. Creating it is O(1). */
   get rowsOfNow(): Iterable<T> {
     return this.#byKey.valuesOfNow();
   }
 
-  /** Index of the last write; 1 when there was none. */
+  /** The index of the last write, or 1 if there was none. */
   get index(): number {
     return Math.max(1, this.#rows.get(this.#name));
   }
@@ -62,12 +62,12 @@ export class RowTable<T> {
     return found;
   }
 
-  /** What to watch for any change of the table. */
+  /** The watch key for any change to the table. */
   get watchKey(): string {
     return `table:${this.#name}`;
   }
 
-  /** What to watch for changes of one row, there or not. */
+  /** Returns the watch key of one row, which need not exist. */
   rowWatchKey(key: string): string {
     return `table:${this.#name}:${key}`;
   }
@@ -94,7 +94,7 @@ export class RowTable<T> {
   #replace(key: string, row: T | undefined): void {
     if (this.#nameOf !== undefined) {
       const before = this.#byKey.get(key);
-      // Another row may have got the name since.
+      // Another row may have taken the name in the meantime.
       if (before !== undefined && this.#named.get(this.#nameOf(before)) === key)
         this.#named.delete(this.#nameOf(before));
       if (row !== undefined) this.#named.set(this.#nameOf(row), key);

@@ -1,22 +1,21 @@
 /**
- * A command is applied in one piece or not at all. Tables are changed in place, which is fast; each change leaves its
- * inverse here, and a command that fails half-way is undone backwards. What was touched wakes watchers only when the
- * whole command stands.
+ * Makes a command atomic. Tables are changed in place for speed, and each change registers an undo step. If the command
+ * fails, the undo steps run in reverse order. Watchers are notified only on commit.
  */
 import type { ByteString } from '../../lib/index.ts';
 import type { Session } from '../../model/index.ts';
 import type { Watches, WatchGroup } from './watches.ts';
 
-/** What became of a session, for those who keep time: the state has no clock. */
+/** A session event for the code that runs TTL and lock-delay timers, because the state has no clock. */
 export type SessionChange =
   | { readonly kind: 'created'; readonly session: Session }
-  /** `heldKeys`: whose locks it held until then. */
+  /** `heldKeys` are the keys that the session had locked when it ended. */
   | { readonly kind: 'ended'; readonly session: Session; readonly heldKeys: readonly ByteString[] };
 
 export class Transaction {
-  /** Log index of the command; becomes the ModifyIndex of what it writes. */
+  /** The log index of the command. It becomes the ModifyIndex of the rows that the command writes. */
   readonly index: number;
-  /** What became of sessions, in order; to be told on when the command stands. */
+  /** Session events in order. They are published after the commit. */
   readonly sessionChanges: SessionChange[] = [];
   readonly #watches: Watches;
   readonly #inverses: (() => void)[] = [];
@@ -27,18 +26,18 @@ export class Transaction {
     this.#watches = watches;
   }
 
-  /** Notes how to take back the change that was just made. */
+  /** Registers the undo step for the change that was just made. */
   onRollback(inverse: () => void): void {
     this.#inverses.push(inverse);
   }
 
-  /** Wakes the watchers of `key` (see watches.ts) when the command is done. */
+  /** Notifies the watchers of `key` (see watches.ts) on commit. */
   touch(key: string): void {
     const group = this.#watches.groupOf(key);
     if (group !== undefined) this.#touched.add(group);
   }
 
-  /** Wakes the watchers of a KV key and of every watched prefix above it. */
+  /** Notifies the watchers of a KV key and of all its prefixes on commit. */
   touchKv(key: string): void {
     this.#watches.addGroupsOfKv(key, this.#touched);
   }
@@ -47,7 +46,7 @@ export class Transaction {
     if (this.#touched.size > 0) this.#watches.fire(this.#touched);
   }
 
-  /** Takes everything back; what is left to commit is nothing. */
+  /** Undoes all changes. A later commit has no effect. */
   rollback(): void {
     for (let i = this.#inverses.length - 1; i >= 0; i--) this.#inverses[i]!();
     this.#inverses.length = 0;

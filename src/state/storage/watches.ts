@@ -1,11 +1,11 @@
 /**
- * Precise watches. A reader that wants to sleep names what its answer depends on (one service, one node, one key, a
- * prefix, a table), and a write wakes exactly the readers that named what it touched. Ten thousand readers of one
- * service share one group: a write finds it by one map look-up, and nobody else is looked at.
+ * Fine-grained watches for blocking queries. A reader registers the keys that its result depends on (a service, node,
+ * KV key, prefix or table), and a write notifies only the readers of the keys that it touched. All readers of one key
+ * share a group, so a write finds even 10,000 of them with one map lookup.
  */
 import type { ByteString } from '../../lib/index.ts';
 
-/** The names a reader can give. Names of nodes and services match without regard to case, KV keys exactly. */
+/** The keys that a reader can watch. Node and service names are case-insensitive, and KV keys are case-sensitive. */
 export const watchKeys = {
   /** Any node row. */
   nodes: 'nodes',
@@ -26,7 +26,7 @@ export const watchKeys = {
   checksInState: (state: string): string => `checks-in-state:${state}`,
   /** A service's instances, their checks, their nodes and node checks. */
   service: (name: string): string => `service:${name.toLowerCase()}`,
-  /** Which instances are proxies for a service, or speak Connect themselves. */
+  /** The set of proxies and Connect-native instances of a service. */
   connect: (name: string): string => `connect:${name.toLowerCase()}`,
   kv: (key: ByteString): string => kvMark + key,
   kvPrefix: (prefix: ByteString): string => kvPrefixMark + prefix,
@@ -49,7 +49,7 @@ export interface WatchGroup {
 
 export class Watches {
   readonly #groups = new Map<string, WatchGroup>();
-  /** Length of each watched KV prefix → how many distinct prefixes have it; a write tries only these lengths. */
+  /** The number of distinct watched KV prefixes of each length. A write looks up only these lengths. */
   readonly #prefixLengths = new Map<number, number>();
 
   /** How many keys are watched at present. */
@@ -58,8 +58,8 @@ export class Watches {
   }
 
   /**
-   * Calls `callback` once, after the next command that touched any of `keys` has been applied completely.
-   * @returns cancels; harmless afterwards.
+   * Calls `callback` once, after the next command that touches any of `keys` has been committed.
+   * @returns a function that cancels the watch. It does nothing after the callback has run.
    */
   watch(keys: readonly string[], callback: () => void): () => void {
     const watcher: Watcher = { keys, callback, done: false };
@@ -83,7 +83,7 @@ export class Watches {
     return this.#groups.get(key);
   }
 
-  /** Adds to `touched` the groups that the change of KV key `key` concerns. */
+  /** Adds the groups that watch the KV key or one of its prefixes to `touched`. */
   addGroupsOfKv(key: ByteString, touched: Set<WatchGroup>): void {
     const exact = this.#groups.get(kvMark + key);
     if (exact !== undefined) touched.add(exact);
@@ -94,11 +94,11 @@ export class Watches {
     }
   }
 
-  /** Wakes every watcher of `groups`, each once. */
+  /** Notifies each watcher in `groups` once. */
   fire(groups: ReadonlySet<WatchGroup>): void {
     const woken: Watcher[] = [];
     for (const group of groups) {
-      // A callback may watch again at once: that is a new group, woken by the next command.
+      // A callback that watches again immediately creates a new group, which only a later command notifies.
       if (this.#groups.get(group.key) === group) this.#drop(group.key);
       for (const watcher of group.watchers) {
         if (watcher.done) continue;
@@ -110,7 +110,7 @@ export class Watches {
     for (const watcher of woken) watcher.callback();
   }
 
-  /** Wakes every watcher there is, each once: whatever they watched is another state now. */
+  /** Notifies every watcher once, after the whole state has been replaced. */
   fireAll(): void {
     this.fire(new Set(this.#groups.values()));
   }

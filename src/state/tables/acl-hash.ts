@@ -1,6 +1,4 @@
-/**
- * Content hashes of ACL objects: secondary datacenters compare them to see what to fetch.
- */
+/** Computes content hashes of ACL objects. Secondary datacenters compare them to decide what to replicate. */
 import { blake2b256 } from '../../codec/index.ts';
 import { type ByteString, byteStringOf } from '../../lib/index.ts';
 import type { ACLGrants, ACLPolicy, ACLRole, ACLToken } from '../../model/index.ts';

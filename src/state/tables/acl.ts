@@ -1,6 +1,6 @@
 /**
- * The ACL tables: tokens, policies, roles, auth methods and binding rules. Tokens and roles refer to policies by ID;
- * names are put in when they are read, and links to what is gone are left out then.
+ * The ACL tables: tokens, policies, roles, auth methods and binding rules. Tokens and roles link to policies by ID.
+ * Reads fill in the names and omit links to deleted objects.
  */
 import {
   type ACLAuthMethod,
@@ -27,23 +27,23 @@ import { CompactTokens } from './compact-tokens.ts';
 
 type WatchList = string[] | undefined;
 
-/** Payloads of the ACL commands, as the log has them. */
+/** The payloads of the ACL commands in the log. */
 export interface AclCommands {
   ACLBootstrap: { request: { readonly Token: ACLToken; readonly ResetIndex: number }; result: null };
   ACLTokenSet: {
     request: {
       readonly Tokens: readonly ACLToken[];
-      /** A token whose ModifyIndex is not the stored one is left as it is. */
+      /** Skips tokens whose ModifyIndex differs from the stored one. */
       readonly CAS?: boolean;
       readonly AllowMissingLinks?: boolean;
-      /** Auth methods need not be here: they stay in the primary datacenter. */
+      /** Skips the check that the auth method exists, because auth methods are not replicated. */
       readonly FromReplication?: boolean;
-      /** A token without any rights is left out. */
+      /** Skips tokens that grant no privileges. */
       readonly ProhibitUnprivileged?: boolean;
     };
     result: null;
   };
-  /** TokenIDs are accessors. */
+  /** TokenIDs are accessor IDs. */
   ACLTokenDelete: { request: { readonly TokenIDs: readonly string[] }; result: null };
   ACLPolicySet: { request: { readonly Policies: readonly ACLPolicy[] }; result: null };
   ACLPolicyDelete: { request: { readonly PolicyIDs: readonly string[] }; result: null };
@@ -81,7 +81,7 @@ export interface AclSnapshot {
   readonly bindingRules: readonly ACLBindingRule[];
 }
 
-/** When the first management token was made. */
+/** The index row that records when the first management token was created. */
 export const bootstrapRow = 'acl-token-bootstrap';
 const lower = (text: string): string => text.toLowerCase();
 const nameOf = ({ Name }: { readonly Name: string }): string => lower(Name);
@@ -95,7 +95,7 @@ export class AclTables {
   readonly #rules: RowTable<ACLBindingRule>;
   /** Tokens by {@link accessorKey}. */
   readonly #byAccessors = new OrderedMap<ACLToken>();
-  /** Those of them that end some day. */
+  /** The tokens that have an expiration time. */
   readonly #expiring = new Map<string, ACLToken>();
   readonly #compact = new CompactTokens();
 
@@ -108,17 +108,17 @@ export class AclTables {
     this.#rules = new RowTable('acl-binding-rules', rows, ({ ID }) => lower(ID));
   }
 
-  /** Moves whenever what a token is allowed may have changed without the token's own record. */
+  /** Rises whenever a policy or role changes, which can change a token's privileges without changing the token. */
   get grantsIndex(): number {
     return Math.max(this.#policies.index, this.#roles.index);
   }
 
-  /** Whether there ever were any tokens. */
+  /** True if a token has ever been written. */
   get hasTokens(): boolean {
     return this.#rows.get('acl-tokens') > 0;
   }
 
-  /** Index of the bootstrap, 0 before it. */
+  /** The index of the ACL bootstrap, or 0 before it. */
   get bootstrapIndex(): number {
     return this.#rows.get(bootstrapRow);
   }
@@ -133,7 +133,7 @@ export class AclTables {
     };
   }
 
-  /** The stored record, its links as stored; for deciding, not for showing. */
+  /** Returns the stored token with unresolved links. Use it for authorization, not for API responses. */
   tokenRecord(secret: string): ACLToken | undefined {
     return this.#tokens.get(secret);
   }
@@ -146,7 +146,7 @@ export class AclTables {
     return this.#roles.get(lower(id));
   }
 
-  /** A token by its secret, with the names of what it links to. */
+  /** Returns the token with this secret, with the names of its policies and roles. */
   tokenBySecret(secret: string, watch?: WatchList): Answer<ACLToken | null> {
     this.#watchTokens(watch);
     return { index: this.#tokens.index, result: this.#shown(this.#tokens.get(secret)) };
@@ -160,20 +160,20 @@ export class AclTables {
   }
 
   /**
-   * All tokens by accessor as of this call, their links as stored: there may be 100,000, to be gone through in turns.
-   * {@link linked} names what they link to.
+   * Returns a point-in-time view of all tokens, ordered by accessor. There may be 100,000, so callers iterate in time
+   * slices and resolve the links with {@link withLinkNames}.
    */
   tokens(watch?: WatchList): Answer<Iterable<ACLToken>> {
     return { index: this.tokensIndex(watch), result: this.#byAccessors.valuesOfNow() };
   }
 
-  /** Index of the tokens, for who reads some of them. */
+  /** Returns the index of the token table, for callers that read only some tokens. */
   tokensIndex(watch?: WatchList): number {
     this.#watchTokens(watch);
     return this.#tokens.index;
   }
 
-  /** The tokens that end some day. */
+  /** Returns the tokens that have an expiration time. */
   expiringTokens(): readonly ACLToken[] {
     return [...this.#expiring.values()];
   }
@@ -195,7 +195,7 @@ export class AclTables {
     return { index: this.#policies.index, result: this.#policies.list };
   }
 
-  /** Those of these IDs that there are. */
+  /** Returns the policies with these IDs, and skips unknown IDs. */
   policiesOf(ids: Iterable<string>, watch?: WatchList): Answer<readonly ACLPolicy[]> {
     watch?.push(this.#policies.watchKey);
     return { index: this.#policies.index, result: present(ids, (id) => this.policyRecord(id)) };
@@ -215,13 +215,13 @@ export class AclTables {
     return { index: this.#roles.index, result: found === undefined ? null : this.withPolicyNames(found) };
   }
 
-  /** Their links as stored: there may be thousands. {@link withPolicyNames} names what they link to. */
+  /** Returns all roles. There may be thousands, so callers resolve the links with {@link withPolicyNames}. */
   roles(watch?: WatchList): Answer<readonly ACLRole[]> {
     this.#watchRoles(watch);
     return { index: this.#roles.index, result: this.#roles.list };
   }
 
-  /** Those of these IDs that there are. */
+  /** Returns the roles with these IDs, and skips unknown IDs. */
   rolesOf(ids: Iterable<string>, watch?: WatchList): Answer<readonly ACLRole[]> {
     this.#watchRoles(watch);
     const found = present(ids, (id) => this.roleRecord(id));
@@ -245,7 +245,7 @@ export class AclTables {
     return { index: this.#rules.index, result: this.#rules.get(lower(id)) ?? null };
   }
 
-  /** @param method only those of this auth method; "" for all. */
+  /** @param method the auth method to filter by, or "" for all rules. */
   bindingRules(method: string, watch?: WatchList): Answer<readonly ACLBindingRule[]> {
     watch?.push(this.#rules.watchKey);
     const { list } = this.#rules;
@@ -253,7 +253,7 @@ export class AclTables {
     return { index: this.#rules.index, result };
   }
 
-  /** Rows of a snapshot, as they are. */
+  /** The restore methods store snapshot rows unchanged. */
   restoreToken(tx: Transaction, token: ACLToken): void {
     this.#putToken(tx, token);
   }
@@ -274,7 +274,7 @@ export class AclTables {
     this.#methods.put(tx, Object.freeze(method));
   }
 
-  /** The first management token: once, or once more for who knows the index of the last time. */
+  /** Creates the first management token. Bootstrapping again requires the index of the previous bootstrap. */
   bootstrap(tx: Transaction, { Token, ResetIndex }: AclCommands['ACLBootstrap']['request']): void {
     const done = this.bootstrapIndex;
     if (done !== 0 && ResetIndex === 0) throw new CallError('ACL bootstrap no longer allowed');
@@ -319,7 +319,7 @@ export class AclTables {
     });
   }
 
-  /** Of the time before policies: known by its secret, and first without an accessor. */
+  /** Writes or deletes a legacy token. It is identified by its secret and initially has no accessor. */
   setLegacy(tx: Transaction, { Op, ACL }: LegacyACLRequest): string | null {
     const before = this.#tokens.get(ACL.ID);
     if (Op === 'delete') {
@@ -410,7 +410,7 @@ export class AclTables {
     }
   }
 
-  /** With the rules, and the tokens that came by them: of a method for local tokens the local ones only. */
+  /** Also deletes each method's binding rules and the tokens that it issued, if they have the method's locality. */
   deleteAuthMethods(tx: Transaction, names: readonly string[]): void {
     for (const name of names) {
       const method = this.#methods.get(lower(name));
@@ -456,7 +456,10 @@ export class AclTables {
     tx.onRollback(() => set(before));
   }
 
-  /** Links without names and without repetition. @throws CallError for one that leads nowhere. */
+  /**
+   * Returns the links without names or duplicates.
+   * @throws CallError if a link's target does not exist.
+   */
   #checkedLinks(
     links: readonly ACLLink[] | null,
     kind: 'policy' | 'role',
@@ -484,29 +487,29 @@ export class AclTables {
     return token === undefined ? null : this.linked(token);
   }
 
-  /** The token with the names of what it links to, without links to what is gone. */
+  /** Returns the token with the names of its policies and roles, and without dangling links. */
   linked(token: ACLToken): ACLToken {
     if (token.Policies === null && token.Roles === null) return token;
     return { ...token, Policies: this.policyLinks(token), Roles: this.roleLinks(token) };
   }
 
-  /** What a token or role links to as it is called, without what is gone. */
+  /** Returns the policy links of a token or role with their current names, and without dangling links. */
   policyLinks({ Policies }: ACLGrants): readonly ACLLink[] | null {
     return namedLinks(Policies, (id) => this.policyRecord(id));
   }
 
-  /** The same for the roles of a token. */
+  /** Like {@link policyLinks}, for the roles of a token. */
   roleLinks({ Roles }: ACLToken): readonly ACLLink[] | null {
     return namedLinks(Roles, (id) => this.roleRecord(id));
   }
 
-  /** {@link linked} for a role. */
+  /** Like {@link withLinkNames}, for a role. */
   withPolicyNames(role: ACLRole): ACLRole {
     return { ...role, Policies: this.policyLinks(role) };
   }
 }
 
-/** A legacy token that is not upgraded yet has no accessor, and comes first. */
+/** A legacy token that has not been upgraded has no accessor and sorts first. */
 function accessorKey({ AccessorID, SecretID }: ACLToken): string {
   return AccessorID === '' ? ` ${SecretID}` : lower(AccessorID);
 }
@@ -551,7 +554,7 @@ function isUnprivileged({ Policies, Roles, ServiceIdentities, NodeIdentities, Ty
   return lists.every((list) => (list?.length ?? 0) === 0) && Type === '' && Rules === '';
 }
 
-/** Whether a token says nothing that the old system could not say. */
+/** Returns true if the token uses only features of the legacy ACL system. */
 export function isLegacyToken(token: ACLToken): boolean {
   const lists = [token.Policies, token.Roles, token.ServiceIdentities, token.NodeIdentities];
   return (
@@ -566,7 +569,7 @@ interface WithAcl {
   readonly acl: AclTables;
 }
 
-/** How each ACL command is applied. */
+/** The handler of each ACL command. */
 export const aclAppliers: {
   readonly [T in keyof AclCommands]: (
     tables: WithAcl,
@@ -588,7 +591,7 @@ export const aclAppliers: {
   LegacyACL: (tables, tx, request) => tables.acl.setLegacy(tx, request),
 };
 
-/** What a command that returns nothing leaves as its result. */
+/** Converts a void result to null. */
 function done(_nothing: void): null {
   return null;
 }

@@ -1,16 +1,16 @@
-/** Autopilot: its settings, one row without an index row of its own. */
+/** Stores the autopilot configuration, a single row without an index row. */
 import type { AutopilotConfig, AutopilotSetConfigRequest } from '../../model/index.ts';
 import type { Transaction } from '../storage/transaction.ts';
 
 export class AutopilotRow {
   #config: AutopilotConfig | undefined;
 
-  /** undefined until a leader has written the first. */
+  /** undefined until a leader writes the initial configuration. */
   get config(): AutopilotConfig | undefined {
     return this.#config;
   }
 
-  /** The row of a snapshot, as it is. */
+  /** Stores a snapshot row unchanged. */
   restore(config: AutopilotConfig): void {
     this.#config = Object.freeze(config);
   }
@@ -28,7 +28,7 @@ export class AutopilotRow {
   }
 }
 
-/** @returns with CAS whether it was written, which needs a row with the same index; else null. */
+/** @returns null without CAS. With CAS, it returns true if the stored row had the given index and was replaced. */
 export function applyAutopilot(
   { autopilot }: { readonly autopilot: AutopilotRow },
   tx: Transaction,

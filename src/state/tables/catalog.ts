@@ -1,14 +1,14 @@
 import { atOnce } from '../../interfaces/index.ts';
 /**
- * The catalog's tables: nodes, the services on them, and the checks of both. Secondary structures answer every read in
- * time proportional to its result: by service name, by Connect target, by address, by check state.
+ * The catalog tables: nodes, their services, and the checks of both. Secondary indexes by service name, Connect target,
+ * address and check state serve every read in time proportional to its result.
  *
- * Answers are cached. A joined row ({@link CheckServiceNode}, {@link ServiceNode}) is the same frozen object until
- * something it shows has changed, and an answer is the same frozen array until one of its rows has. So encoded forms
- * can be kept in a WeakMap keyed by a row, or by a whole answer, and never go stale.
+ * Results are cached. A joined row ({@link CheckServiceNode}, {@link ServiceNode}) is the same frozen object until its
+ * content changes, and a result is the same frozen array until one of its rows changes. Encoded forms can therefore be
+ * cached in a WeakMap keyed by a row or a result, and never become stale.
  *
- * Names compare lower-cased; lists are ordered by node name, then service or check id. This file knows where rows are;
- * which index rows a write moves is in catalog-writes.ts.
+ * Names are case-insensitive. Lists are ordered by node name, then by service or check ID. This file only stores rows;
+ * catalog-writes.ts updates the index rows.
  */
 import { invariant } from '../../lib/index.ts';
 import {
@@ -24,7 +24,7 @@ import { joinKey } from '../join-key.ts';
 import { type Listed, Listing, longMin, noRows } from '../storage/list-cache.ts';
 import { OrderedMap } from '../storage/ordered-map.ts';
 
-/** Rows in order, and the answer made of them. */
+/** Sorted rows with a cached list of them. */
 class Rows<T> {
   readonly map: OrderedMap<T>;
   readonly #listing: Listing<T, T>;
@@ -38,7 +38,7 @@ class Rows<T> {
     return this.#listing.rows;
   }
 
-  /** See {@link Listing.making}. */
+  /** See {@link ListCache.prebuild}. */
   making(): Generator<void, void> | undefined {
     return this.#listing.making();
   }
@@ -85,7 +85,7 @@ const groupRows: Listed<ServiceGroup, ServiceInstances> = {
   keyOf: ([name]) => name,
 };
 
-/** The node's columns and everything on it. */
+/** A node with its services and checks. */
 export class NodeEntry {
   readonly key: string;
   node: Node;
@@ -93,9 +93,9 @@ export class NodeEntry {
   readonly services = new OrderedMap<Instance>();
   /** All checks of the node, by lower-cased check id. */
   readonly checks = new Rows(idOfCheck);
-  /** Those that belong to no service. */
+  /** The checks that do not belong to a service. */
   readonly nodeChecks = new Rows(idOfCheck);
-  /** By service id as written. */
+  /** Services by ID in its original case. */
   readonly #byId = new OrderedMap<NodeService>();
   readonly #serviceList = new Listing(this.services, serviceRows);
   #serviceMap: OrderedMap<NodeService> | undefined;
@@ -110,18 +110,18 @@ export class NodeEntry {
     return this.#serviceList.rows;
   }
 
-  /** See {@link Listing.making}. */
+  /** See {@link ListCache.prebuild}. */
   makingServices(): Generator<void, void> | undefined {
     return this.#serviceList.making();
   }
 
-  /** Makes what {@link info} consists of in steps, as far as it is long. */
+  /** Builds the long lists in {@link info} in steps. */
   *making(): Generator<void, void> {
     yield* this.#serviceList.making() ?? [];
     yield* this.checks.making() ?? [];
   }
 
-  /** By service id as written. */
+  /** Services by ID in its original case. */
   get serviceMap(): OrderedMap<NodeService> {
     return (this.#serviceMap ??= this.#byId.clone());
   }
@@ -134,7 +134,7 @@ export class NodeEntry {
     this.#byId.set(instance.service.ID, instance.service);
   }
 
-  /** @param id of any case; nothing happens when there is none. */
+  /** @param id case-insensitive. An unknown ID is ignored. */
   dropInstance(id: string): void {
     const key = id.toLowerCase();
     const before = this.services.get(key);
@@ -157,7 +157,7 @@ export class NodeEntry {
     }));
   }
 
-  /** Forgets what was made of rows that have changed. */
+  /** Drops the cached values after a row has changed. */
   forget(): void {
     this.#serviceMap = undefined;
     this.#info = undefined;
@@ -167,11 +167,11 @@ export class NodeEntry {
 /** One service on one node. */
 export class Instance {
   readonly on: NodeEntry;
-  /** Orders by node name, then service id. */
+  /** Sorts by node name, then by service ID. */
   readonly key: string;
   readonly service: NodeService;
   readonly checks: Rows<HealthCheck>;
-  /** The lists it is in. */
+  /** The groups that contain this instance. */
   readonly groups: ServiceGroup[] = [];
   #health: CheckServiceNode | undefined;
   #catalog: ServiceNode | undefined;
@@ -183,7 +183,7 @@ export class Instance {
     this.checks = checks;
   }
 
-  /** Node checks by id, then the service's by id. */
+  /** Lists the node checks first and the service checks second, each ordered by ID. */
   get health(): CheckServiceNode {
     return (this.#health ??= Object.freeze({
       Node: this.on.node,
@@ -221,7 +221,7 @@ export class Instance {
     }));
   }
 
-  /** A check changed: only the health row shows it. */
+  /** Invalidates only the health row, because the catalog row contains no checks. */
   forgetHealth(): void {
     this.#health = undefined;
     for (const group of this.groups) group.forgetHealth(this.key);
@@ -234,19 +234,19 @@ export class Instance {
   }
 }
 
-/** Instances that are listed together: those of one service name, of one Connect target, at one address. */
+/** Instances that share a service name, a Connect target or an address. */
 export class ServiceGroup {
-  /** Name as in the secondary structure, lower-cased. */
+  /** The lower-cased key in the secondary index. */
   readonly name: string;
   readonly instances = new OrderedMap<Instance>();
   readonly #health = new Listing(this.instances, healthRows);
   readonly #catalog = new Listing(this.instances, catalogRows);
   readonly #onTouch: (name: string) => void;
   #tags: ReadonlyMap<string, readonly string[]> | undefined;
-  /** Another one when an instance has changed since. */
+  /** Identifies the tag merge in progress. A change to an instance resets it, which cancels the merge. */
   #tagsUnderWay: object | undefined;
 
-  /** @param onTouch is told its name when its health has changed. */
+  /** @param onTouch is called with the group's name when its health list changes. */
   constructor(name: string, onTouch: (name: string) => void) {
     this.name = name;
     this.#onTouch = onTouch;
@@ -260,18 +260,18 @@ export class ServiceGroup {
     return this.#catalog.rows;
   }
 
-  /** See {@link Listing.making}. */
+  /** See {@link ListCache.prebuild}. */
   making(list: 'health' | 'catalog'): Generator<void, void> | undefined {
     return (list === 'health' ? this.#health : this.#catalog).making();
   }
 
-  /** Service name as written → union of its instances' tags, in order of first appearance. */
+  /** Maps each spelling of the service name to the union of its instances' tags, in order of first appearance. */
   get tags(): ReadonlyMap<string, readonly string[]> {
     if (this.#tags === undefined) atOnce(this.#unitingTags());
     return this.#tags!;
   }
 
-  /** Makes {@link tags} in steps; given up when an instance changes between them, too often to wait for. */
+  /** Builds {@link tags} in steps. It gives up if an instance changes meanwhile, because a retry might never finish. */
   makingTags(): Generator<void, void> | undefined {
     return this.#tags !== undefined || this.instances.size < longMin ? undefined : this.#unitingTags();
   }
@@ -290,13 +290,13 @@ export class ServiceGroup {
     this.#tags = new Map([...tags].map(([name, union]) => [name, Object.freeze([...union])]));
   }
 
-  /** @param key of an instance whose checks have changed */
+  /** @param key identifies the instance whose checks have changed. */
   forgetHealth(key: string): void {
     this.#health.touch(key);
     this.#onTouch(this.name);
   }
 
-  /** @param key of an instance that has changed, come or gone */
+  /** @param key identifies the instance that was added, changed or removed. */
   forget(key: string): void {
     this.forgetHealth(key);
     this.#catalog.touch(key);
@@ -309,10 +309,10 @@ const noTags: readonly string[] = Object.freeze([]);
 const noMeta: Readonly<Record<string, string>> = Object.freeze({});
 const defaultWeights = Object.freeze({ Passing: 1, Warning: 1 });
 
-/** Stands for all states of checks. */
+/** Matches every check state. */
 const anyState = 'any';
 
-/** What of the catalog may take long to read. */
+/** Catalog reads that can be slow. */
 export type LongCatalogRead =
   | 'nodes'
   | 'nodeInfos'
@@ -326,10 +326,10 @@ export type LongCatalogRead =
   | 'tags'
   | 'everything';
 
-/** Groups by name; a group without members does not exist. */
+/** Groups by name. Empty groups are removed. */
 class Groups {
   readonly #groups = new Map<string, ServiceGroup>();
-  /** The same in order, for who lists them. */
+  /** The same groups sorted by name, for listing. */
   readonly #inOrder = new OrderedMap<ServiceGroup>();
   readonly #listing = new Listing(this.#inOrder, groupRows);
   readonly #onTouch = (name: string): void => this.#listing.touch(name);
@@ -338,12 +338,12 @@ class Groups {
     return this.#groups.get(name);
   }
 
-  /** The instances of each. */
+  /** The instances of every group. */
   get health(): readonly ServiceInstances[] {
     return this.#listing.rows;
   }
 
-  /** Makes the health of all in steps. */
+  /** Builds the health lists of all groups in steps. */
   *making(): Generator<void, void> {
     for (const group of this.#inOrder.valuesOfNow()) {
       yield* group.making('health') ?? [];
@@ -375,7 +375,7 @@ class Groups {
   }
 }
 
-/** Checks by a column; a list without members does not exist. */
+/** Lists of checks by the value of one field. Empty lists are removed. */
 class CheckLists {
   readonly #lists = new Map<string, Rows<HealthCheck>>();
 
@@ -383,7 +383,7 @@ class CheckLists {
     return this.#lists.get(column)?.answer ?? noRows;
   }
 
-  /** See {@link Listing.making}. */
+  /** See {@link ListCache.prebuild}. */
   making(column: string): Generator<void, void> | undefined {
     return this.#lists.get(column)?.making();
   }
@@ -401,7 +401,7 @@ class CheckLists {
   }
 }
 
-/** What service an instance stands for in the mesh: a proxy's destination, or itself when it speaks Connect. */
+/** Returns the mesh service that an instance serves: a proxy's destination, or its own name if it is Connect-native. */
 export function connectTargetOf(service: NodeService): string | undefined {
   if (service.Kind === connectProxyKind) return service.Proxy.DestinationServiceName?.toLowerCase();
   return service.Connect.Native ? service.Service.toLowerCase() : undefined;
@@ -411,27 +411,27 @@ export class Catalog {
   readonly #nodes = new Rows<NodeEntry>(({ key }) => key);
   readonly #nodeList = new Listing(this.#nodes.map, nodeRows);
   readonly #nodeInfos = new Listing(this.#nodes.map, infoRows);
-  /** Lower-cased node id → node; only nodes that have one. */
+  /** Nodes by lower-cased ID. Nodes without an ID are omitted. */
   readonly #nodeIds = new OrderedMap<NodeEntry>();
   readonly #services = new Groups();
   readonly #connect = new Groups();
-  /** By the address an instance answers at: its own, else its node's. */
+  /** Instances by their address, which defaults to the address of their node. */
   readonly #addresses = new Groups();
   /** Proxies and gateways, by their kind. */
   readonly #kinds = new Groups();
   readonly #checksInState = new CheckLists();
   readonly #checksOfService = new CheckLists();
-  /** By service name as written. */
+  /** Tags by service name in its original case. */
   readonly #tags = new OrderedMap<readonly string[]>();
-  /** Lower-cased service name → as it is written in {@link #tags}. */
+  /** Maps a lower-cased service name to its spellings in {@link #tags}. */
   readonly #namesOfTags = new Map<string, readonly string[]>();
-  /** Lower-cased names of services that have changed since {@link #tags} was made. */
+  /** The lower-cased names of the services that have changed since {@link #tags} was updated. */
   readonly #staleTags = new Set<string>();
   #tagsByService: OrderedMap<readonly string[]> | undefined;
-  /** The state of which everything has been made. */
+  /** The node list for which all other lists were last built. */
   #made: readonly NodeInfo[] | undefined;
 
-  /** By name, without regard to case. */
+  /** Looks up a node by its case-insensitive name. */
   node(name: string): NodeEntry | undefined {
     return this.#nodes.map.get(name.toLowerCase());
   }
@@ -446,7 +446,7 @@ export class Catalog {
     return found.length === 1 ? found[0] : undefined;
   }
 
-  /** Instances of a service, by name without regard to case; undefined when there is none. */
+  /** Looks up the instances of a service by its case-insensitive name. */
   service(name: string): ServiceGroup | undefined {
     return this.#services.get(name) ?? this.#services.get(name.toLowerCase());
   }
@@ -464,7 +464,7 @@ export class Catalog {
     return this.#kinds.get(kind);
   }
 
-  /** @param state `any` for all */
+  /** @param state a check state, or `any` for all checks. */
   checksInState(state: string): readonly HealthCheck[] {
     return this.#checksInState.answer(state);
   }
@@ -481,7 +481,7 @@ export class Catalog {
     return this.#nodeInfos.rows;
   }
 
-  /** Service name → union of its instances' tags. Costs what has changed since it was asked for last. */
+  /** Maps each service name to the union of its instances' tags. Only changed services are recomputed. */
   get tagsByService(): OrderedMap<readonly string[]> {
     atOnce(this.#renewingTags());
     return (this.#tagsByService ??= this.#tags.clone());
@@ -493,8 +493,9 @@ export class Catalog {
   }
 
   /**
-   * Makes what a read needs that may be long, one row after each step; the read makes what changes between them.
-   * @returns undefined when it has little to do.
+   * Builds the long lists that a read needs, one row per step. The read itself applies the changes that happened
+   * between the steps.
+   * @returns undefined if there is too little work to need steps.
    */
   making(read: LongCatalogRead, name: string): Generator<void, void> | undefined {
     switch (read) {
@@ -545,7 +546,7 @@ export class Catalog {
     }
   }
 
-  /** Writes the node's columns; what is on it stays. */
+  /** Writes the node's fields and keeps its services and checks. */
   putNode(node: Node): NodeEntry {
     const key = node.Node.toLowerCase();
     let entry = this.#nodes.map.get(key);
@@ -568,7 +569,7 @@ export class Catalog {
     return entry;
   }
 
-  /** The node must be empty. */
+  /** The node must have no services or checks. */
   dropNode(entry: NodeEntry): void {
     invariant(entry.services.size === 0 && entry.checks.map.size === 0, `node ${entry.key} is empty when it goes`);
     this.#nodes.delete(entry.key);

@@ -1,21 +1,21 @@
 /**
- * Tokens as they are kept. There may be 100,000, and each collection of garbage holds the event loop for a time that grows
- * with the number of objects: so a token is one object, and those that link to the same share their links.
+ * Reduces the number of heap objects per stored token. There may be 100,000 tokens, and garbage collection pauses grow
+ * with the object count. Each token is therefore a single object, and tokens with equal links share one array.
  */
 import type { ACLLink, ACLToken } from '../../model/index.ts';
 
 type Links = readonly ACLLink[] | null;
 
-/** Lists of links that are remembered: one for each policy and role of a large installation. At more, all are forgotten. */
+/** The cache of link lists is cleared at this size, which allows one list per policy and role of a large cluster. */
 const listsMax = 20_000;
 
 export class CompactTokens {
-  /** By the ID of their last link. */
+  /** Link lists by the ID of their last link. */
   readonly #lists = new Map<string, readonly ACLLink[]>();
 
-  /** An equal token, frozen. */
+  /** Returns a frozen, compact copy of the token. */
   of(token: ACLToken): ACLToken {
-    // Field by field: of a copy made by spreading, V8 keeps all but four fields in a second object.
+    // Fields are copied explicitly, because V8 stores all but four fields of a spread copy in a second object.
     const compact: ACLToken = {
       AccessorID: token.AccessorID,
       SecretID: token.SecretID,

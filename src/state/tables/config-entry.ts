@@ -1,6 +1,6 @@
 /**
- * Config entries: one per kind and name. A write is refused when it would leave a discovery chain that cannot be
- * compiled, or a gateway that does not fit the services behind it.
+ * Stores config entries, one per kind and name. A write is rejected if it would break a discovery chain or make a
+ * gateway incompatible with its services.
  */
 import {
   CallError,
@@ -19,12 +19,12 @@ import type { Transaction } from '../storage/transaction.ts';
 
 type WatchList = string[] | undefined;
 
-/** Names are compared without regard to case. */
+/** Names are case-insensitive. */
 function keyOf(kind: string, name: string): string {
   return joinKey(kind, name.toLowerCase());
 }
 
-/** Kinds that a discovery chain begins with. */
+/** The kinds that define a discovery chain. */
 const chainKinds = ['service-router', 'service-splitter', 'service-resolver'] as const;
 type ChainEntry = ConfigEntryOf<(typeof chainKinds)[number]>;
 
@@ -35,12 +35,12 @@ export class ConfigEntryTable {
     this.#table = new RowTable('config-entries', rows, ({ Kind, Name }) => keyOf(Kind, Name));
   }
 
-  /** All entries, by kind, then name; the same array until one changes. */
+  /** All entries ordered by kind and name. The array is cached until an entry changes. */
   get all(): readonly ConfigEntry[] {
     return this.#table.list;
   }
 
-  /** The entry itself, without index. */
+  /** Returns the entry without an index. */
   find<K extends ConfigEntryKind>(kind: K, name: string): ConfigEntryOf<K> | undefined {
     return this.#table.get(keyOf(kind, name)) as ConfigEntryOf<K> | undefined;
   }
@@ -51,13 +51,13 @@ export class ConfigEntryTable {
     return { index: this.#table.index, result: this.#table.get(key) };
   }
 
-  /** Those of one kind by name; "" for all kinds. */
+  /** Returns the entries of one kind ordered by name, or all entries for "". */
   list(kind: string, watch?: WatchList): Answer<readonly ConfigEntry[]> {
     const result = kind === '' ? this.all : this.#table.ofPrefix(keyOf(kind, ''));
     return { index: this.index(watch), result };
   }
 
-  /** Index of the table, for what is made of many entries. */
+  /** Returns the table's index, for results that depend on many entries. */
   index(watch?: WatchList): number {
     watch?.push(this.#table.watchKey);
     return this.#table.index;
@@ -68,7 +68,7 @@ export class ConfigEntryTable {
     return this.#table.ofPrefix(keyOf(kind, '')) as readonly ConfigEntryOf<K>[];
   }
 
-  /** A row of a snapshot, as it is. */
+  /** Stores a snapshot row unchanged. */
   restore(tx: Transaction, entry: ConfigEntry): void {
     this.#table.put(tx, Object.freeze(entry));
   }
@@ -90,7 +90,7 @@ export class ConfigEntryTable {
     return true;
   }
 
-  /** @throws CallError when, with `next` in the place of the entry, something would not fit together any more. */
+  /** @throws CallError if replacing the entry with `next` would make the configuration inconsistent. */
   #refuseBroken(kind: ConfigEntryKind, name: string, next: ConfigEntry | undefined): void {
     if (next?.Kind === 'ingress-gateway' || next?.Kind === 'terminating-gateway') this.#refuseClash(next);
     if (kind === 'terminating-gateway') return;
@@ -114,7 +114,9 @@ export class ConfigEntryTable {
     for (const gateway of gateways) refuseOtherProtocols(find, gateway);
   }
 
-  /** Services whose chains `name` is part of, itself first; all of them when it is undefined. */
+  /**
+   * Returns `name` followed by the services whose chains refer to it, or all services with a chain if it is undefined.
+   */
   #chainsOf(name: string | undefined): readonly string[] {
     const services = new Set<string>(name === undefined ? [] : [name]);
     for (const kind of chainKinds) {
@@ -135,7 +137,7 @@ export class ConfigEntryTable {
   }
 }
 
-/** Chains are compiled here to see whether they can be; the name in them does not matter. */
+/** Chains are compiled here only for validation, so any trust domain works. */
 const trustDomainForChecks = 'b6fc9da3-03d4-4b5a-9134-c045e9b20152.consul';
 
 /** Whether the entry sends requests to the service. */
@@ -153,7 +155,7 @@ function mentions(entry: ChainEntry, service: string): boolean {
   }
 }
 
-/** Service name → protocol of the listener it is behind. */
+/** Returns pairs of a service name and the protocol of its listener. */
 function exposedServices({ Listeners = [] }: ConfigEntryOf<'ingress-gateway'>): readonly (readonly [string, string])[] {
   return Listeners.flatMap(({ Protocol = 'tcp', Services = [] }) =>
     Services.map(({ Name = '' }) => [Name, Protocol] as const).filter(([name]) => name !== wildcard),

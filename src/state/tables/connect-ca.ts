@@ -1,4 +1,4 @@
-/** ConnectCA: configuration, root certificates and the built-in provider's key. */
+/** Stores the Connect CA: its configuration, the root certificates and the key of the built-in provider. */
 import {
   type CAConfiguration,
   type CAProviderState,
@@ -16,7 +16,7 @@ type GivenRoots = Extract<CARequest, { readonly Op: 'set-roots' }>['Roots'];
 
 const rootsTable = 'connect-ca-roots';
 const providerTable = 'connect-ca-builtin';
-/** Last serial number given to a certificate of the provider. */
+/** The index row that holds the last certificate serial number of the provider. */
 const serialRow = 'connect-ca-builtin-serial';
 
 export class ConnectCaTables {
@@ -31,12 +31,15 @@ export class ConnectCaTables {
     this.#providers = new RowTable(providerTable, rows, ({ ID }) => ID);
   }
 
-  /** undefined while Connect was never on. */
+  /** undefined if Connect has never been enabled. */
   get config(): CAConfiguration | undefined {
     return this.#config;
   }
 
-  /** What signs with the active root; the one written last where none is said to. A rotation has two for a moment. */
+  /**
+   * The provider that signs with the active root, or the most recently written one if none matches. Two providers exist
+   * briefly during a rotation.
+   */
   get provider(): CAProviderState | undefined {
     const active = this.#roots.list.find(({ Active }) => Active);
     const ofRoot = this.#providers.list.filter(({ RootCert }) => RootCert === active?.RootCert);
@@ -47,7 +50,7 @@ export class ConnectCaTables {
     );
   }
 
-  /** Of the last change of roots; a new list must name it. */
+  /** The index of the last change to the roots. A request that replaces the roots must pass it. */
   get rootsIndex(): number {
     return this.#rows.get(rootsTable);
   }
@@ -57,7 +60,7 @@ export class ConnectCaTables {
     return { index: Math.max(this.#roots.index, this.#config?.ModifyIndex ?? 0), result: this.#roots.list };
   }
 
-  /** All there is, for a snapshot of the state. */
+  /** Returns all CA data, for a snapshot. */
   snapshot(): {
     readonly config: CAConfiguration | undefined;
     readonly providers: readonly CAProviderState[];
@@ -66,7 +69,7 @@ export class ConnectCaTables {
     return { config: this.#config, providers: this.#providers.list, roots: this.#roots.list };
   }
 
-  /** Rows of a snapshot, as they are. */
+  /** The restore methods store snapshot rows unchanged. */
   restoreConfig(tx: Transaction, config: CAConfiguration): void {
     this.#putConfig(tx, config);
   }
@@ -89,7 +92,7 @@ export class ConnectCaTables {
         return this.#setRoots(tx, request.Roots, request.Index ?? 0);
       case 'set-roots-config':
         if (!this.#setRoots(tx, request.Roots, request.Index ?? 0)) return false;
-        // The peer's own arithmetic, visible in the record.
+        // Consul also adds 1 here, and clients can see that index in the record.
         return this.#setConfigIfSame(tx, tx.index + 1, request.Config);
       case 'set-provider-state': {
         const { ProviderState } = request;
@@ -98,7 +101,7 @@ export class ConnectCaTables {
         return true;
       }
       case 'delete-provider-state': {
-        // The table's index stays where it is.
+        // A deletion does not raise the table's index.
         const before = this.#rows.get(providerTable);
         this.#providers.remove(tx, request.ProviderState.ID);
         this.#rows.set(tx, providerTable, before);
@@ -114,7 +117,7 @@ export class ConnectCaTables {
     }
   }
 
-  /** Replaces them all, if nobody else has since `index`. */
+  /** Replaces all roots if they have not changed since `index`. */
   #setRoots(tx: Transaction, roots: GivenRoots, index: number): boolean {
     if (roots.filter(({ Active }) => Active).length !== 1) throw new CallError('there must be exactly one active CA');
     if (this.#rows.get(rootsTable) !== index) return false;
@@ -163,7 +166,7 @@ export function applyConnectCa(
   return connectCa.apply(tx, request);
 }
 
-/** Only the index is wanted. */
+/** This command changes nothing. The caller only needs a log index. */
 export function applyCaLeaf(_tables: object, tx: Transaction): number {
   return tx.index;
 }

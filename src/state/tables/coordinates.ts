@@ -1,6 +1,6 @@
 /**
- * Coordinate batch: where nodes stand in the network, many at once. A coordinate of an unknown node, or one that is no
- * point, is passed over; the index moves all the same.
+ * Stores the network coordinates of nodes, which arrive in batches. Coordinates that are not finite or belong to an
+ * unknown node are skipped, but the index still rises.
  */
 import { type Coordinate, coordinateDimensions, type NodeCoordinate } from '../../model/index.ts';
 import type { Answer } from '../indexed-result.ts';
@@ -25,19 +25,19 @@ export class CoordinateTable {
     this.#table = new RowTable(tableName, rows, ({ Node, Segment }) => keyOf(Node, Segment));
   }
 
-  /** All of them, ordered by node; the same array until one changes. */
+  /** Returns all coordinates ordered by node. The array is cached until one changes. */
   list(watch?: WatchList): Answer<readonly NodeCoordinate[]> {
     watch?.push(this.#table.watchKey);
     return { index: this.#table.index, result: this.#table.list };
   }
 
-  /** A node's, one for each segment. */
+  /** Returns the coordinates of a node, one per segment. */
   ofNode(node: string, watch?: WatchList): Answer<readonly NodeCoordinate[]> {
     watch?.push(nodeWatchKey(node));
     return { index: this.#table.index, result: this.#table.ofPrefix(keyOf(node, '')) };
   }
 
-  /** A node's coordinate in the one segment that the open source edition has. */
+  /** Returns a node's coordinate in the default segment, the only one in open-source Consul. */
   get(node: string): Coordinate | undefined {
     return this.#table.get(keyOf(node, ''))?.Coord;
   }
@@ -51,12 +51,12 @@ export class CoordinateTable {
     this.#rows.move(tx, tableName);
   }
 
-  /** A row of a snapshot, as it is. */
+  /** Stores a snapshot row unchanged. */
   restore(tx: Transaction, coordinate: NodeCoordinate): void {
     this.#table.put(tx, Object.freeze(coordinate));
   }
 
-  /** For a node that goes. */
+  /** Deletes the coordinates of a node that is being removed. */
   deleteOfNode(tx: Transaction, node: string): void {
     for (const { Segment } of this.ofNode(node).result) {
       this.#table.remove(tx, keyOf(node, Segment));
@@ -65,12 +65,12 @@ export class CoordinateTable {
   }
 }
 
-/** Whether all parts are numbers: infinity would spoil every distance. */
+/** Returns true if all components are finite. An infinite one would corrupt every distance. */
 export function isPoint({ Vec, Error, Adjustment, Height }: Coordinate): boolean {
   return [...Vec, Error, Adjustment, Height].every(Number.isFinite);
 }
 
-/** Whether the coordinate is of the space that all others are of. */
+/** Returns true if the coordinate has the number of dimensions that the cluster uses. */
 export function isOfOurSpace({ Vec }: Coordinate): boolean {
   return Vec.length === coordinateDimensions;
 }

@@ -1,4 +1,4 @@
-/** FederationState: what is known of each datacenter of a federation, one row each. */
+/** Stores one federation state per datacenter. */
 import { CallError, type FederationState, type FederationStateRequest } from '../../model/index.ts';
 import type { Answer } from '../indexed-result.ts';
 import type { IndexRows } from '../storage/index-rows.ts';
@@ -16,7 +16,7 @@ export class FederationStateTable {
     this.#table = new RowTable('federation-states', rows, ({ Datacenter }) => keyOf(Datacenter));
   }
 
-  /** All of them by datacenter; the same array until one changes. */
+  /** Returns all states ordered by datacenter. The array is cached until one changes. */
   list(watch?: WatchList): Answer<readonly FederationState[]> {
     watch?.push(this.#table.watchKey);
     return { index: this.#table.index, result: this.#table.list };
@@ -28,7 +28,7 @@ export class FederationStateTable {
     return { index: this.#table.index, result: this.#table.get(key) };
   }
 
-  /** A row of a snapshot, as it is. */
+  /** Stores a snapshot row unchanged. */
   restore(tx: Transaction, state: FederationState): void {
     this.#table.put(tx, Object.freeze(state));
   }
@@ -42,7 +42,7 @@ export class FederationStateTable {
           tx,
           Object.freeze({
             ...State,
-            // Nobody has replicated it: it is the primary datacenter's own.
+            // A state without this index was not replicated, so this is the primary datacenter.
             PrimaryModifyIndex: State.PrimaryModifyIndex || tx.index,
             CreateIndex: before?.CreateIndex ?? tx.index,
             ModifyIndex: tx.index,

@@ -1,6 +1,6 @@
 /**
- * The links between gateways and the services behind them. They follow from the gateways' config entries and, for `*`,
- * from the catalog; they are made when asked for, so there is nothing to keep in step.
+ * Maps gateways to their services. The links are derived on each read from the gateway config entries and, for `*`,
+ * from the catalog, so there is no table to keep in sync.
  */
 import {
   type CheckServiceNode,
@@ -17,10 +17,10 @@ type GatewayKind = GatewayService['GatewayKind'];
 type Gateway = ConfigEntryOf<GatewayKind>;
 type Link = Omit<GatewayService, 'Service' | 'FromWildcard'>;
 
-/** The servers' own service is behind no gateway. */
+/** A wildcard never matches the servers' own service. */
 const serverService = 'consul';
 
-/** Services behind a gateway by name, then port; an empty list when it has no config entry. */
+/** Returns a gateway's services ordered by name and port. The list is empty if the gateway has no config entry. */
 export function gatewayServices(store: StateStore, name: string, watch?: WatchList): Answer<readonly GatewayService[]> {
   const { configEntries } = store;
   const ingress = configEntries.get('ingress-gateway', name, watch);
@@ -57,7 +57,7 @@ function links(gateway: Gateway): readonly (readonly [service: string, link: Lin
     return (gateway.Services ?? []).map(({ Name = '', ...tls }) => [Name, { ...base, ...tls }]);
   }
   return (gateway.Listeners ?? []).flatMap(({ Port = 0, Protocol = 'tcp', Services = [] }) => {
-    // A service may be named twice; the last counts.
+    // If a service is listed twice, the last entry wins.
     const byName = Services.map(
       ({ Name = '', Hosts }) => [Name, { ...base, Port, Protocol, ...(Hosts === undefined ? {} : { Hosts }) }] as const,
     );
@@ -65,12 +65,12 @@ function links(gateway: Gateway): readonly (readonly [service: string, link: Lin
   });
 }
 
-/** Whether a service is no proxy or gateway itself. */
+/** Returns true if the service has an instance that is neither a proxy nor a gateway. */
 function isOrdinary(store: StateStore, service: string): boolean {
   return store.serviceNodes(service).result.some(({ ServiceKind }) => ServiceKind === '');
 }
 
-/** Names of the gateways of a kind that a service is behind. */
+/** Returns the names of the gateways of one kind that serve a service. */
 function gatewaysOf(store: StateStore, kind: GatewayKind, service: string): readonly string[] {
   return store.configEntries
     .ofKind(kind)
@@ -82,7 +82,7 @@ function gatewaysOf(store: StateStore, kind: GatewayKind, service: string): read
     .map(({ Name }) => Name);
 }
 
-/** Instances of the ingress gateways that let requests to the service in. */
+/** Returns the instances of the ingress gateways that expose the service. */
 export function ingressHealth(
   store: StateStore,
   service: string,
@@ -95,7 +95,7 @@ export function ingressHealth(
   });
 }
 
-/** What speaks for the service in the mesh: its proxies and native instances, and terminating gateways before it. */
+/** Returns the mesh endpoints of a service: its proxies, Connect-native instances and terminating gateways. */
 export function meshHealth(store: StateStore, service: string, watch?: WatchList): Answer<readonly CheckServiceNode[]> {
   store.configEntries.index(watch);
   const own = store.connectHealth(service, watch);
@@ -105,7 +105,7 @@ export function meshHealth(store: StateStore, service: string, watch?: WatchList
   });
 }
 
-/** {@link meshHealth} as the catalog lists instances. */
+/** Like {@link meshHealth}, in the catalog format. */
 export function meshNodes(store: StateStore, service: string, watch?: WatchList): Answer<readonly ServiceNode[]> {
   store.configEntries.index(watch);
   const own = store.connectNodes(service, watch);

@@ -1,6 +1,6 @@
 /**
- * Intention: create, update or delete one. Source and destination together are unique; what an update leaves out is
- * gone, but for the time of creation.
+ * Stores intentions. Each pair of source and destination is unique. An update replaces every field except the creation
+ * time.
  */
 import { goZeroTime } from '../../codec/index.ts';
 import { frozenList } from '../../lib/index.ts';
@@ -23,7 +23,6 @@ import { isUuid } from '../uuid.ts';
 
 type WatchList = string[] | undefined;
 
-/** The intentions, with what can be asked about them. */
 export class IntentionTable {
   readonly #table: RowTable<Intention>;
   /** By {@link intentionOrderKey}. */
@@ -34,13 +33,13 @@ export class IntentionTable {
     this.#table = new RowTable<Intention>('connect-intentions', rows, ({ ID }) => ID.toLowerCase(), intentionEndsKey);
   }
 
-  /** All of them, the most exact first; the same array until one changes. */
+  /** Returns all intentions, the most specific first. The array is cached until one changes. */
   list(watch?: WatchList): Answer<readonly Intention[]> {
     watch?.push(this.#table.watchKey);
     return { index: this.#table.index, result: (this.#list ??= frozenList(this.#ordered.values())) };
   }
 
-  /** The one between the same services, if any. */
+  /** Returns the intention with this source and destination, if any. */
   between(ends: IntentionEnds): Intention | undefined {
     return this.#table.getByName(intentionEndsKey(ends));
   }
@@ -54,7 +53,9 @@ export class IntentionTable {
     return { index: found?.ModifyIndex ?? this.#table.index, result: found };
   }
 
-  /** Those with `namespace/name`, or a wildcard that covers it, at the given end; the most exact first. */
+  /**
+   * Returns the intentions whose given end matches `namespace/name` exactly or by wildcard, the most specific first.
+   */
   match(
     end: 'source' | 'destination',
     { Namespace, Name }: { readonly Namespace: string; readonly Name: string },
@@ -69,7 +70,7 @@ export class IntentionTable {
     return { index, result: result.filter(covers) };
   }
 
-  /** A row of a snapshot, as it is. */
+  /** Stores a snapshot row unchanged. */
   restore(tx: Transaction, intention: Intention): void {
     this.#write(tx, intention.ID, intention);
   }
@@ -122,7 +123,7 @@ export class IntentionTable {
   }
 }
 
-/** What an intention has where the request says nothing. */
+/** The defaults for fields that a request omits. */
 const emptyIntention: Intention = {
   ID: '',
   Description: '',

@@ -1,9 +1,9 @@
 /**
  * The key/value table and its tombstones. A deleted key leaves a tombstone for a while, so that the index of a prefix
- * does not fall when its newest key goes: a watcher of the prefix sees the deletion.
+ * does not decrease when its newest key is deleted, and watchers of the prefix see the deletion.
  *
- * A key's answer, `[entry]`, is stored as one frozen array: the same object until the key is written again, so an
- * encoded form can be kept in a WeakMap keyed by the entry or by the array.
+ * Each entry is stored as a frozen one-element array, which is also the result of a read. It keeps its identity until
+ * the key is written again, so encoded forms can be cached in a WeakMap keyed by the entry or the array.
  */
 import type { ByteString } from '../../lib/index.ts';
 import type { DirEntry } from '../../model/index.ts';
@@ -21,7 +21,7 @@ export interface Tombstone {
 type Stored = readonly [DirEntry];
 
 const entryRows: Listed<Stored, DirEntry> = { rowOf: ([entry]) => entry, keyOf: ({ Key }) => Key };
-/** Prefixes with many entries whose lists are kept, for who reads them again; at more, the one asked for first goes. */
+/** The maximum number of large prefixes whose lists are cached. The oldest list is evicted first. */
 const listsMax = 32;
 
 export class KvTable {
@@ -29,7 +29,7 @@ export class KvTable {
   readonly #tombstones: OrderedMap<Tombstone>;
   /** Locked keys, by session and key. */
   readonly #held: OrderedMap<ByteString>;
-  /** By their prefix. */
+  /** Cached lists by prefix. */
   readonly #lists = new Map<ByteString, Listing<Stored, DirEntry>>();
 
   constructor(
@@ -46,7 +46,7 @@ export class KvTable {
     return this.#entries.get(key)?.[0];
   }
 
-  /** The entry in a list of one. */
+  /** Returns the entry as a one-element list. */
   answer(key: ByteString): readonly [DirEntry] | undefined {
     return this.#entries.get(key);
   }
@@ -55,7 +55,7 @@ export class KvTable {
     this.#entries.forPrefix(prefix, ([entry]) => visit(entry));
   }
 
-  /** A new list of the entries under `prefix`, ordered by key: what is made of it goes with it. */
+  /** Returns the entries under `prefix` in key order. The array is new, so data cached for it is freed with it. */
   listUnder(prefix: ByteString): readonly DirEntry[] {
     const list = this.#lists.get(prefix);
     if (list !== undefined) return [...list.rows];
@@ -66,7 +66,7 @@ export class KvTable {
     return entries;
   }
 
-  /** See {@link Listing.making}. */
+  /** See {@link ListCache.prebuild}. */
   making(prefix: ByteString): Generator<void, void> | undefined {
     let list = this.#lists.get(prefix);
     if (list === undefined) {
@@ -137,12 +137,15 @@ export class KvTable {
     for (const tombstone of this.#tombstones.under(prefix).values()) this.forget(tx, tombstone);
   }
 
-  /** All entries by key, one by one: millions take their time. The table must not be changed meanwhile; a copy is not. */
+  /**
+   * Iterates lazily over all entries in key order, because there may be millions. The table must not change during
+   * iteration; use a clone if it might.
+   */
   *entries(): Generator<DirEntry> {
     for (const [entry] of this.#entries.eachValue()) yield entry;
   }
 
-  /** A copy that later writes do not reach; O(1). */
+  /** Returns an independent copy in O(1). */
   clone(): KvTable {
     return new KvTable(this.#entries.clone(), this.#tombstones.clone(), this.#held.clone());
   }
@@ -158,7 +161,7 @@ export class KvTable {
   }
 }
 
-/** Session ids match without regard to case, keys exactly. */
+/** Session IDs are case-insensitive, and keys are case-sensitive. */
 function heldKey(session: string, key: ByteString): string {
   return `${session.toLowerCase()}\0${key}`;
 }

@@ -1,6 +1,6 @@
 /**
- * PreparedQuery: create, update or delete a stored query. A query is found by its id, else by its exact name, else by
- * the template with the longest prefix of the name; so no name may be taken twice, nor look like another query's id.
+ * Stores prepared queries. A lookup tries the ID, then the exact name, then the template with the longest matching
+ * prefix. Names must therefore be unique and must not equal the ID of a query.
  */
 import { CallError, type PreparedQuery, type PreparedQueryRequest } from '../../model/index.ts';
 import type { Answer } from '../indexed-result.ts';
@@ -13,12 +13,12 @@ import type { SessionTable } from './session.ts';
 
 type WatchList = string[] | undefined;
 
-/** The queries by lower-cased name, as far as they have one to be found by. */
+/** Named queries and templates by lower-cased name. */
 interface Names {
   readonly of: readonly PreparedQuery[];
   readonly exact: ReadonlyMap<string, PreparedQuery>;
   readonly templates: ReadonlyMap<string, PreparedQuery>;
-  /** Longest name of a template, characters. */
+  /** The length of the longest template name. */
   readonly longest: number;
 }
 
@@ -32,7 +32,7 @@ export class QueryTable {
     this.#table = new RowTable('prepared-queries', rows, ({ ID }) => ID.toLowerCase());
   }
 
-  /** All of them, ordered by id; the same array until one changes. */
+  /** Returns all queries ordered by ID. The array is cached until one changes. */
   list(watch?: WatchList): Answer<readonly PreparedQuery[]> {
     watch?.push(this.#table.watchKey);
     return { index: this.#table.index, result: this.#table.list };
@@ -48,9 +48,9 @@ export class QueryTable {
   }
 
   /**
-   * The query to execute, templates filled in; undefined when there is none.
-   * @param segment network segment of the agent that asks.
-   * @throws CallError for a template asked for by its id, or that cannot be rendered for this name.
+   * Returns the query to execute, with its template rendered, or undefined if none matches.
+   * @param segment the network segment of the requesting agent.
+   * @throws CallError if a template is requested by ID or cannot be rendered for this name.
    */
   resolve(idOrName: string, segment: string): PreparedQuery | undefined {
     if (isUuid(idOrName)) {
@@ -69,7 +69,7 @@ export class QueryTable {
     return found === undefined || !isTemplate(found) ? found : renderOf(found)(idOrName, segment);
   }
 
-  /** @param sessions to be bound to. */
+  /** @param sessions is used to check that the query's session exists. */
   apply(tx: Transaction, { Op, Query }: PreparedQueryRequest, sessions: SessionTable): void {
     switch (Op) {
       case 'create':
@@ -82,12 +82,12 @@ export class QueryTable {
     }
   }
 
-  /** A row of a snapshot, as it is. */
+  /** Stores a snapshot row unchanged. */
   restore(tx: Transaction, query: PreparedQuery): void {
     this.#table.put(tx, Object.freeze(query));
   }
 
-  /** Deletes what is bound to the session. */
+  /** Deletes the queries that are bound to the session. */
   deleteOfSession(tx: Transaction, session: string): void {
     for (const query of this.#table.list) {
       if (query.Session.toLowerCase() === session.toLowerCase()) this.#table.remove(tx, query.ID.toLowerCase());

@@ -1,5 +1,5 @@
 /**
- * The sessions, found by id, by node and by the checks they are bound to. Ids and names match without regard to case.
+ * Stores sessions, indexed by ID, by node and by the checks that they are bound to. IDs and names are case-insensitive.
  */
 import { CallError, type Session, sessionCheckIds } from '../../model/index.ts';
 import { joinKey } from '../join-key.ts';
@@ -13,7 +13,7 @@ export class SessionTable {
   readonly #byCheck = new OrderedMap<Session>();
   #list: readonly Session[] | undefined;
 
-  /** All sessions ordered by id; the same array until one changes. */
+  /** All sessions ordered by ID. The array is cached until one changes. */
   get list(): readonly Session[] {
     return (this.#list ??= Object.freeze(this.#byId.values()));
   }
