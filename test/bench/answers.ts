@@ -1,7 +1,6 @@
 /**
- * The longest answers there are, and who waits for them: each is asked twice, the second time after a change, while
- * another connection asks something small all the time. What counts is how long the answer holds the event loop in one
- * piece, because gossip, checks and DNS wait for that.
+ * Measures how long the largest responses block the event loop, because gossip, checks and DNS wait for that long. Each
+ * request is sent twice, the second time after a change, while another connection sends small requests continuously.
  */
 import { createSocket } from 'node:dgram';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,26 +15,26 @@ import type { Context } from './support/context.ts';
 import { progress, type Row, type Section, show } from './support/report.ts';
 import { portolan, RunningSubject, type SubjectOptions } from './support/subject.ts';
 
-/** Ten times what an agent or a catalog usually has at most. */
+/** Ten times the usual maximum for an agent or a catalog. */
 const recordsOfMany = 100_000;
 const quickRecords = 3_000;
-/** What no answer may hold the loop longer than (ms). */
+/** The longest time that a response may block the event loop, in ms. */
 const promisedTurnMs = 20;
-/** Operations in a transaction: as many as servers take. */
+/** The maximum number of operations that servers accept in one transaction. */
 const operationsMax = 64;
 const tokensOfTeam = 10;
 const port = 22_200;
 const portsEach = 10;
-/** Work that an answer leaves behind, as a body that is compressed for the next one, ends meanwhile (ms). */
+/** The time for background work of the previous response, such as compressing a cached body, to finish (ms). */
 const settleMs = 300;
-/** What a reload sets off goes on after its answer (ms). */
+/** The time for the sync that continues after the response to a reload (ms). */
 const syncMs = 3_000;
-/** An agent with all its services in a file takes its time (ms). */
+/** The timeout for an agent to register all services from its config file (ms). */
 const registeredMs = 300_000;
 
 const master = '6f0c2e8e-0b0c-4d8e-8d4e-1a5c3a7f2b11';
 const acl = `acl = { enabled = true, default_policy = "allow", tokens = { master = "${master}", agent = "${master}" } } telemetry = { prometheus_retention_time = "1m" }`;
-/** Every second node and key. */
+/** These rules deny half of the nodes, services and keys. */
 const halfRules =
   'node_prefix "b-" { policy = "deny" } service_prefix "b-" { policy = "deny" } key_prefix "b/" { policy = "deny" }';
 
@@ -51,7 +50,7 @@ interface Finding extends Turns {
   readonly othersMs: number;
 }
 
-/** An agent that tells of its turns. */
+/** An agent that reports how long its event loop was blocked. */
 class Watched {
   readonly name: string;
   readonly agent: RunningSubject;
@@ -67,7 +66,7 @@ class Watched {
     });
   }
 
-  /** Since it was asked last. */
+  /** Returns the longest stalls since the previous call. */
   async turns(): Promise<Turns> {
     rmSync(this.#file, { force: true });
     this.agent.signal('SIGUSR2');
@@ -75,7 +74,7 @@ class Watched {
     return JSON.parse(readFileSync(this.#file, 'utf8')) as Turns;
   }
 
-  /** Asks while others ask, too. */
+  /** Measures one request while another connection sends small requests. */
   async measure(question: string, ask: () => Promise<void>): Promise<Finding> {
     await pause(settleMs);
     await this.turns();
@@ -96,7 +95,7 @@ class Watched {
     return { subject: this.name, question, tookMs, othersMs, ...(await this.turns()) };
   }
 
-  /** Reads an answer to its end and forgets it: the one who measures must not be what others wait for. */
+  /** Reads and discards a response. Parsing it would block this process and distort the other requests' latency. */
   get(path: string, token = master): Promise<void> {
     return new Promise((resolve, reject) => {
       const { host, port: to } = this.agent.target as { readonly host: string; readonly port: number };
@@ -159,7 +158,7 @@ async function measured(context: Context, of: string, kind: string, measure: Mea
   };
 }
 
-/** Asks, changes something, and asks again. */
+/** Measures each request, makes a change, and measures the request again. */
 async function askAll(
   to: Watched,
   questions: Readonly<Record<string, () => Promise<void>>>,
@@ -186,7 +185,7 @@ async function askAll(
   }
 }
 
-/** One agent with all the services, and a name for each. */
+/** Measures one agent that has all services, each with its own name. */
 async function measureAgent(context: Context, folder: string, records: number, findings: Finding[]): Promise<void> {
   progress(`an agent with ${records} services`);
   const file = join(folder, 'services.json');
@@ -251,14 +250,16 @@ async function measureAgent(context: Context, folder: string, records: number, f
   }
 }
 
-/** One service with an instance on each of as many nodes, and as many keys; asked of a leader and a follower. */
+/**
+ * Measures a leader and a follower. One service has an instance on each of `records` nodes, and there are as many keys.
+ */
 async function measureCatalog(context: Context, folder: string, records: number, findings: Finding[]): Promise<void> {
   progress(`a catalog with ${records} instances`);
   const join_ = `-retry-join=127.0.0.1:${port + 3}`;
   const leader = new Watched(context, 'leader', folder, { port, servers: 1, args: [`-hcl=${acl}`] });
   const follower = new Watched(context, 'follower', folder, {
     port: port + portsEach,
-    // It elects nobody, so the other one leads.
+    // This server does not bootstrap, so the other one becomes the leader.
     servers: 0,
     node: 'bench-2',
     args: [`-hcl=${acl}`, join_],
@@ -332,7 +333,7 @@ async function measureCatalog(context: Context, folder: string, records: number,
   }
 }
 
-/** As many tokens, and a tenth as many policies, roles, config entries, intentions and sessions. */
+/** Measures `records` tokens and a tenth as many policies, roles, config entries, intentions and sessions. */
 async function measureAcls(context: Context, folder: string, records: number, findings: Finding[]): Promise<void> {
   progress(`a server with ${records} tokens`);
   const to = new Watched(context, 'server', folder, { port, servers: 1, args: [`-hcl=${acl}`] });
@@ -369,7 +370,7 @@ async function measureAcls(context: Context, folder: string, records: number, fi
 
 async function halfToken({ agent }: Watched): Promise<string> {
   const token = `?token=${master}`;
-  // A new leader makes the tokens of the configuration a moment later.
+  // A new leader creates the configured tokens shortly after its election.
   while ((await agent.get(`/v1/acl/token/self${token}`).catch(() => undefined)) === undefined) await pause(50);
   const { ID } = await agent.put<{ ID: string }>(`/v1/acl/policy${token}`, { Name: 'half', Rules: halfRules });
   const { SecretID } = await agent.put<{ SecretID: string }>(`/v1/acl/token${token}`, { Policies: [{ ID }] });

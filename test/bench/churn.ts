@@ -1,6 +1,6 @@
 /**
- * Does it grow? Two thousand containers, each new, start and end under the agent's eyes. At intervals all are gone, a
- * collection is forced, and what is left is measured: it must not depend on how many there were.
+ * Checks for memory leaks while 2,000 containers start and stop. At intervals, the benchmark removes all containers,
+ * forces a garbage collection and measures memory, which must not grow with the number of containers so far.
  */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,13 +16,13 @@ import type { RunningSubject } from './support/subject.ts';
 const containers = 2_000;
 const quickContainers = 200;
 const samples = 10;
-/** Containers at a time. */
+/** The number of concurrent containers. */
 const parallel = 4;
-/** Growth of the heap that would still be noise over the second half (bytes for each cycle). A leaked record has more. */
+/** Heap growth up to this many bytes per cycle in the second half is noise. A leaked record would be larger. */
 const heapSlopeMax = 500;
-/** After the forced collection: time for the runtime to give pages back (ms). */
+/** The time for the runtime to release pages after the forced collection (ms). */
 const settleMs = 2_000;
-/** A registration that takes longer has been lost (ms). */
+/** The timeout of one registration (ms). */
 const limitMs = 30_000;
 
 interface Sample {
@@ -69,7 +69,7 @@ export async function measureChurn(context: Context): Promise<Section> {
   };
 }
 
-/** Each container is seen registered before it is removed: one that was overlooked would make the measurement worthless. */
+/** Waits for each container to be registered before removing it. A missed container would invalidate the result. */
 async function cycles(api: EngineApi, agent: RunningSubject, worker: number, count: number): Promise<void> {
   for (let done = 0; done < count; done++) {
     const service = `churn-${worker}`;
@@ -81,7 +81,7 @@ async function cycles(api: EngineApi, agent: RunningSubject, worker: number, cou
   }
 }
 
-/** Blocks until so many instances are there. */
+/** Waits until the service has `count` instances. */
 async function instances(agent: RunningSubject, service: string, count: number): Promise<void> {
   let index = '0';
   for (const endMs = performance.now() + limitMs; performance.now() < endMs;) {
@@ -101,8 +101,8 @@ async function settled(agent: RunningSubject, done: number, result: string): Pro
 }
 
 /**
- * A file that Node.js loads before the agent: at SIGUSR2, which the agent ignores, it collects garbage and writes down
- * what is left. (The agent's own gauge is of the last complete interval, in the midst of the churn.)
+ * Writes a preload script that collects garbage on SIGUSR2, which the agent ignores, and records the heap size. The
+ * agent's own gauge is unsuitable, because it reports the last complete interval, during which containers still ran.
  */
 function collectionHook(root: string): { readonly hook: string; readonly result: string } {
   const folder = join(root, '.cache', 'bench');

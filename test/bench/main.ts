@@ -1,8 +1,10 @@
 /**
- * `npm run bench`: Portolan beside Consul, in ten minutes; writes results/consul.md and its picture.
- * `-- --node PATH` runs the agent with another Node.js, also several beside each other; `--quick` says in two minutes whether it works;
- * `--former PATH` puts the `dist/portolan.js` of an earlier build beside them;
- * `--only registration,memory,churn,start,agent-answers,catalog-answers,acl-answers,peer` measures other things; `--record NAME` names the report.
+ * `npm run bench` compares Portolan with Consul in about ten minutes, and writes results/consul.md and its chart.
+ * - `--node PATH` runs the agent with another Node.js binary, and can be repeated.
+ * - `--quick` runs a two-minute smoke test.
+ * - `--former PATH` adds the `dist/portolan.js` of an earlier build to the comparison.
+ * - `--only registration,memory,churn,start,agent-answers,catalog-answers,acl-answers,peer` selects measurements.
+ * - `--record NAME` names the report.
  */
 import { existsSync } from 'node:fs';
 import { loadavg } from 'node:os';
@@ -65,7 +67,7 @@ for (const name of wanted) {
   printSection(section);
 }
 const results = join(root, 'test', 'bench', 'results');
-/** Of a complete comparison alone, README and docs show the table. */
+/** Only a complete comparison replaces the report that the README and the docs show. */
 const isComparison = values.only === undefined && !values.quick;
 writeReport(
   results,

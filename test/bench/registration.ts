@@ -1,7 +1,7 @@
 /**
- * From the engine's event to an answer. One container at a time starts and ends; a blocking query hangs at the agent,
- * as a proxy's would, and in a second series DNS is asked back to back. Times are counted from the engine's own time of
- * the event, which lies before `docker start` returns.
+ * Measures the latency from an engine event until a query reflects it. Containers start and stop one at a time. The
+ * first series uses a blocking query, as a proxy would, and the second sends DNS queries back to back. Times are
+ * measured from the engine's event timestamp, which is earlier than the return of `docker start`.
  */
 import { createSocket } from 'node:dgram';
 import { decode, encode } from 'dns-packet';
@@ -17,11 +17,11 @@ import { calibrate, wallMs } from './support/wall-clock.ts';
 const service = 'bench';
 const starts = 200;
 const quickStarts = 20;
-/** Starts before the first that counts: the agent's code is compiled by then. */
+/** Unmeasured starts that let V8 compile the agent's code. */
 const warmUpStarts = 10;
-/** An event that takes longer has been lost (ms). */
+/** The timeout for one event (ms). */
 const limitMs = 30_000;
-/** What the median must stay below (ms): the project's promise for an answer after an event. */
+/** The project's target for the median latency (ms). */
 const promisedMedianMs = 50;
 
 export async function measureRegistration(context: Context): Promise<Section> {
@@ -110,7 +110,7 @@ class Series {
     for (const sample of Object.values(this.samples) as number[][]) sample.length = 0;
   }
 
-  /** One container starts and ends, watched by a blocking query. */
+  /** Starts and stops one container while a blocking query watches its service. */
   async overHttp(): Promise<void> {
     const id = await this.#create();
     calibrate();
@@ -131,7 +131,7 @@ class Series {
     await this.#api.remove(id);
   }
 
-  /** One container starts and ends, and DNS is asked until it knows. */
+  /** Starts and stops one container, and queries DNS until its service resolves. */
   async overDns(): Promise<void> {
     const id = await this.#create();
     calibrate();
@@ -149,7 +149,7 @@ class Series {
     return this.#api.create({ image: 'acme/bare', publish: 80, labels: { SERVICE_NAME: service } });
   }
 
-  /** Resolves with the engine's time of an event, once it was announced. */
+  /** Waits for an event and returns the engine's timestamp of it. */
   async #event(key: string): Promise<number> {
     for (const endMs = performance.now() + limitMs; performance.now() < endMs;) {
       const atMs = this.#events.get(key);
@@ -159,7 +159,7 @@ class Series {
     throw new Error(`the engine never announced ${key}`);
   }
 
-  /** Blocks until so many instances are there; the moment at which the answer came. */
+  /** Waits until the service has this many instances, and returns the time of the response. */
   async #watch(instances: number): Promise<number> {
     for (const endMs = performance.now() + limitMs; performance.now() < endMs;) {
       const { headers, text } = await http(

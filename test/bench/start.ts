@@ -1,4 +1,4 @@
-/** How long a start takes: from exec to the first HTTP answer, and to a leader; the real Consul beside it. */
+/** Measures the time from exec to the first HTTP response and to an elected leader, for Portolan and Consul. */
 import type { Context } from './support/context.ts';
 import { progress, type Section, show } from './support/report.ts';
 import { median, quantile } from './support/stats.ts';
@@ -6,7 +6,7 @@ import { consulOrReason, portolan, type StartTimes, type Subject, takingTurns, t
 
 const rounds = 20;
 const quickRounds = 4;
-/** "Well under a second", to a leader (ms). */
+/** The limit for the time until a leader is elected (ms). */
 const limitMs = 1_000;
 const port = 21_100;
 

@@ -1,7 +1,9 @@
-/** Line charts as SVG, with nothing but text and paths: they show in any browser and in a code host's preview. */
+/**
+ * Renders line charts as SVG. They use only text and paths, so they display in any browser and in repository previews.
+ */
 
 export interface Chart {
-  /** File name without ending. */
+  /** The file name without its extension. */
   readonly name: string;
   readonly title: string;
   readonly svg: string;
@@ -73,7 +75,7 @@ export function lineChart(name: string, { title, xLabel, yLabel, isLogX, x, line
   return { name, title, svg };
 }
 
-/** The next 1, 2 or 5 times a power of ten. */
+/** Rounds up to 1, 2 or 5 times a power of ten. */
 function roundUp(value: number): number {
   const power = 10 ** Math.floor(Math.log10(value));
   return [1, 2, 5, 10].map((step) => step * power).find((step) => step >= value)!;

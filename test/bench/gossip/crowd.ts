@@ -1,6 +1,6 @@
 /**
- * Thousands of peers behind one socket: every address of 127/8 is this machine, so a socket that is bound to none of
- * them hears what is sent to each. They do what a quiet pool does towards one of its members, in our own wire format.
+ * Simulates thousands of gossip peers on one socket. All of 127/8 is local, so a socket bound to the wildcard address
+ * receives the packets for every peer. The peers send one member the traffic of an idle pool, using Portolan's codec.
  */
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
@@ -35,14 +35,14 @@ export interface Endpoint {
 }
 
 export class Crowd {
-  /** `host:port` of each. */
+  /** The `host:port` of each peer. */
   readonly addresses: readonly string[];
   readonly #random = new SeededRandom(1);
   readonly #hosts: readonly string[];
   readonly #subject: Endpoint;
   readonly #socket: Socket;
   readonly #server: Server;
-  /** What each of them holds: all of them, encoded. */
+  /** Encodes the push/pull state, which lists all peers. */
   readonly #state: (join: boolean) => Uint8Array;
   #pinging: NodeJS.Timeout | undefined;
   #sequence = 1;
@@ -98,7 +98,7 @@ export class Crowd {
     this.#server = createServer({ allowHalfOpen: true }, (socket) => this.#serve(socket));
   }
 
-  /** Somebody pings the member so often, from now on. */
+  /** Starts pinging the member from random peers at the given rate. */
   ping(perSecond: number): void {
     clearInterval(this.#pinging);
     if (perSecond === 0 || this.#hosts.length === 0) return;
@@ -117,7 +117,7 @@ export class Crowd {
     }, 1_000 / perSecond);
   }
 
-  /** Somebody exchanges states with the member. */
+  /** Performs one push/pull exchange with the member. */
   async pushPull(): Promise<void> {
     if (this.#hosts.length === 0) return;
     const socket = connect(this.#subject.port, this.#subject.address);
@@ -140,7 +140,7 @@ export class Crowd {
       security,
       (type, body) => {
         if (type === messageType.ping) this.#answer(decodeBody(ping, body), from);
-        // Whoever is asked about lives.
+        // Every target of an indirect ping is alive.
         if (type === messageType.indirectPing) this.#answer(decodeBody(indirectPing, body), from);
       },
       () => {},

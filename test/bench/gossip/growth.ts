@@ -1,4 +1,4 @@
-/** How a pool's load and its speed of agreeing change as it grows. */
+/** Measures how gossip traffic and convergence time change with the size of the pool. */
 import { suspicionMinMs } from '../../../src/gossip/index.ts';
 import { progress, type Row, type Section, show } from '../support/report.ts';
 import { type Chart, lineChart } from './chart.ts';
@@ -6,13 +6,13 @@ import { type Happening, SimulatedPool, type SimulatedMember } from './simulated
 
 const sizes = [100, 300, 1_000, 5_000];
 const sizesQuick = [100, 300];
-/** Quiet time in which the load is measured, ms. */
+/** The idle period during which traffic is measured, in ms. */
 const quietMs = 30_000;
-/** Events of each kind, all at once: they are told independently of each other. */
+/** The number of simultaneous events of each kind. They propagate independently. */
 const eventsEach = 3;
-/** No event takes longer to be known, ms. */
+/** The timeout for an event to reach all members, in ms. */
 const limitMs = 240_000;
-/** Most that the packets a member sends may differ between the smallest and the largest pool. */
+/** The maximum ratio between the per-member packet rates of the smallest and the largest pool. */
 const flatRatio = 1.15;
 
 interface Load {
@@ -26,10 +26,10 @@ interface Result {
   readonly size: number;
   readonly quiet: Load;
   readonly busy: Load;
-  /** Until the last member knew, ms, sorted. */
+  /** The times until the event reached the last member, in ms, sorted. */
   readonly joinMs: readonly number[];
   readonly leaveMs: readonly number[];
-  /** Until the first member suspected the dead, and until the last one held them for dead. */
+  /** The times until the first member suspected a crashed member, and until the last member marked it dead. */
   readonly suspectMs: readonly number[];
   readonly deadMs: readonly number[];
   readonly falsePositives: number;
@@ -50,7 +50,7 @@ async function measureSize(size: number): Promise<Result> {
   let falsePositives = 0;
   const dying = new Set<string>();
   const joiners: SimulatedMember[] = [];
-  /** Members that know of what happened to one, and when the last and the first came to. */
+  /** For each event, the number of members that have seen it, and when the first and the last did. */
   const known = new Map<string, { count: number; firstMs: number; lastMs: number }>();
   pool.onNote = ({ happening, about, by }) => {
     if (happening === 'died' && !dying.has(about)) falsePositives++;
@@ -62,7 +62,10 @@ async function measureSize(size: number): Promise<Result> {
     entry.lastMs = nowMs;
     known.set(key, entry);
   };
-  /** Waits until all others know. @returns ms from now to each one's last and first, sorted. */
+  /**
+   * Waits until `count` members have seen each event.
+   * @returns the sorted times from now until the last member saw each event, in ms.
+   */
   const untilKnown = async (happening: Happening, names: readonly string[], count: number) => {
     const startMs = pool.clock.monotonicMs();
     const isKnown = (): boolean => names.every((name) => (known.get(`${happening} ${name}`)?.count ?? 0) >= count);
@@ -140,7 +143,7 @@ const seconds = (ms: number): string => show(ms / 1_000, 's');
 function sectionOf(results: readonly Result[]): Section {
   const rows: Row[] = results.map((result) => {
     const { size, quiet, busy, joinMs, leaveMs, suspectMs, deadMs, falsePositives } = result;
-    // The formula: the shortest suspicion, once enough others confirm; never the six times longer one nobody shares.
+    // The minimum suspicion timeout applies once enough members confirm. Without confirmations it is six times longer.
     const minMs = suspicionMinMs(4, size + eventsEach, 1_000);
     const ratio = quiet.packets / results[0]!.quiet.packets;
     const isFlat = ratio < flatRatio && ratio > 1 / flatRatio;

@@ -1,9 +1,10 @@
 /**
- * False positives among slow members, set up as in the paper on Lifeguard (Dadgar, Phillips, Currey, arXiv:1707.00788):
- * 128 members, of which some, all at the same time, process no messages for a while, again and again. In the paper
- * their timers run on meanwhile, which is worse than a paused event loop: they judge others by answers they have not
- * read. Both are measured, the paper's set-up also without Lifeguard. The paper's suspicions are longer than those of
- * today's LAN profile (α = 5 there, 4 now): its result is compared under its own figure, and the profile shown beside it.
+ * Measures false positives caused by slow members, as in the Lifeguard paper (Dadgar, Phillips, Currey,
+ * arXiv:1707.00788). Of 128 members, some repeatedly stop processing messages at the same time.
+ *
+ * In the paper, their timers keep running. That is worse than a paused event loop, because probes time out while the
+ * acks are still unread. Both models are measured, and the paper's also without Lifeguard. The paper uses α = 5 and the
+ * current LAN profile α = 4, so the comparison uses the paper's value and the LAN profile is reported next to it.
  */
 import type { MemberlistProfile } from '../../../src/gossip/index.ts';
 import type { DatagramNetwork, Stream, StreamNetwork } from '../../../src/interfaces/index.ts';
@@ -15,29 +16,29 @@ import { type MemberNetwork, SimulatedPool } from './simulated-pool.ts';
 const size = 128;
 const slowCounts = [1, 2, 4, 8, 16, 32];
 const slowCountsQuick = [4, 32];
-/** How long a slow member is deaf and dumb, and how long it then is well, ms. */
+/** How long a slow member is stalled and how long it then runs normally, in ms. */
 const anomaliesMs: readonly (readonly [deafMs: number, wellMs: number])[] = [
   [8_192, 1_024],
   [32_768, 64],
 ];
-/** Runs of each, with seeds of their own: one unlucky verdict that spreads is hundreds of false positives. */
+/** Runs per scenario, each with its own seed. One wrong decision that spreads counts as hundreds of false positives. */
 const repetitions = 3;
 const testMs = 60_000;
-/** Suspicions that began in it end in this, ms. */
+/** The time after the test for pending suspicions to expire, in ms. */
 const restMs = 60_000;
-/** The paper's result: with Lifeguard more than fifty times fewer false positives than SWIM has without it. */
+/** The paper reports over 50 times fewer false positives with Lifeguard than with plain SWIM. */
 const publishedReduction = 50;
 
-/** Suspicions as the paper's: α = 5, β = 6. */
+/** The paper's suspicion parameters: α = 5, β = 6. */
 const paper = { suspicionMultiplier: 5, suspicionMaxMultiplier: 6 };
-/** SWIM as it was: no local health, one fixed suspicion time. The ping that carries the accusation stays. */
+/** Plain SWIM: no local health awareness and a fixed suspicion timeout. Pings still carry the suspect message. */
 const withoutLifeguard = { ...paper, awarenessMax: 1, suspicionMaxMultiplier: 1 };
-/** The LAN profile as it is. */
+/** The unmodified LAN profile. */
 const today = {};
 
 type Model = 'messages wait' | 'event loop pauses';
 
-/** Failures believed of healthy members: by anybody, and by healthy members. */
+/** How often a healthy member was marked failed, by any member and by healthy members. */
 interface Counts {
   readonly all: number;
   readonly byHealthy: number;
@@ -45,13 +46,13 @@ interface Counts {
 
 interface Result {
   readonly slow: number;
-  /** Messages wait; without Lifeguard. */
+  /** Messages are delayed, without Lifeguard. */
   readonly swim: Counts;
-  /** The same, with Lifeguard. */
+  /** Messages are delayed, with Lifeguard and the paper's parameters. */
   readonly lifeguard: Counts;
-  /** The same, with Lifeguard as the LAN profile has it. */
+  /** Messages are delayed, with the LAN profile. */
   readonly waiting: Counts;
-  /** Event loops pause; the LAN profile. */
+  /** Event loops are paused, with the LAN profile. */
   readonly paused: Counts;
 }
 
@@ -108,7 +109,7 @@ async function falsePositives(model: Model, slowCount: number, profile: Partial<
   return { all, byHealthy };
 }
 
-/** The network of a host whose messages, in and out, wait while it is closed; time goes on. */
+/** Wraps a host's network and delays all inbound and outbound messages while it is closed. Timers keep running. */
 class Gate implements MemberNetwork {
   readonly datagrams: DatagramNetwork;
   readonly streams: StreamNetwork;
@@ -199,7 +200,7 @@ function sectionOf(results: readonly Result[]): Section {
 }
 
 function chartOf(results: readonly Result[]): Chart {
-  // Zero has no place on a logarithmic axis: counts are shown plus one.
+  // A logarithmic axis cannot show zero, so 1 is added to each count.
   const log = ({ all }: Counts): number => Math.log10(all + 1);
   return lineChart('gossip-lifeguard', {
     title: `Healthy members held for failed (log10 of count + 1), ${size} members`,

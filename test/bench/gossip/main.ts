@@ -19,7 +19,7 @@ const measurements: Readonly<Record<string, Measure>> = {
 const { values } = parseArgs({
   options: {
     only: { type: 'string', multiple: true },
-    /** Small pools and short times, to see that it runs; writes no report. */
+    /** A smoke test with small pools and short times. It writes no report. */
     quick: { type: 'boolean', default: false },
   },
 });
@@ -39,7 +39,7 @@ for (const name of wanted) {
   printSection(section);
   missed.push(...section.rows.filter(({ kept }) => kept === false).map(({ cells }) => `${section.title}: ${cells[0]}`));
   if (values.quick) continue;
-  // Each part is a report of its own, so that one can be measured again alone.
+  // Each measurement has its own report, so that it can be repeated separately.
   mkdirSync(results, { recursive: true });
   for (const chart of charts) writeFileSync(join(results, `${chart.name}.svg`), chart.svg);
   const images = charts.map(({ name, title }) => ({ file: `${name}.svg`, title }));

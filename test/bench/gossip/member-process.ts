@@ -1,4 +1,4 @@
-/** The member under measurement: one real serf member in a process of its own, which says every second what it uses. */
+/** Runs the measured Serf member in its own process and prints its resource usage every second. */
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { consulClientTags, consulSettings, createSerf, lanProfile } from '../../../src/gossip/index.ts';
 import { TcpNetwork } from '../../../src/platform/net/tcp-network.ts';

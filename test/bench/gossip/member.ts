@@ -1,4 +1,7 @@
-/** What one member costs in a pool of 5,000: it runs in a process of its own, this one plays all the others. */
+/**
+ * Measures the resource usage of one member in a pool of 5,000. The member runs in a child process, and this process
+ * simulates all other members.
+ */
 import { fork, type ChildProcess } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -10,17 +13,17 @@ const peers = 5_000;
 const peersQuick = 500;
 const windowMs = 120_000;
 const windowQuickMs = 10_000;
-/** The member tells of every peer it has learnt of, in the answers to pings; asked so often, it has done so soon. */
+/** The member piggybacks broadcasts about new peers on its acks. This ping rate drains its queue quickly. */
 const warmUpPingsPerSecond = 500;
-/** It has when it sends little more than its own pings, bytes a second. */
+/** The queue is drained when the member sends little more than its own pings, in bytes per second. */
 const quietBytesPerSecond = 1_000;
-/** Then the engine gets some time to calm down, too. */
+/** Additional time for V8 to settle. */
 const settleMs = 15_000;
-/** Of one core (issue 4). */
+/** The limit as a fraction of one core. */
 const cpuShareMax = 0.05;
 const subject = { address: '127.0.50.1', port: 17_947 };
 
-/** What the member under measurement says every second. */
+/** The report that the measured member prints every second. */
 export interface Usage {
   readonly cpuMs: number;
   readonly wallMs: number;
@@ -114,7 +117,7 @@ async function run(count: number, quick: boolean): Promise<Measured> {
     return {
       cpuShare: (after.cpuMs - before.cpuMs) / wallMs,
       residentBytes: Math.max(...seen.map(({ residentBytes }) => residentBytes)),
-      // What is left after a collection is the smallest of many.
+      // The smallest sample approximates the heap size after a garbage collection.
       heapBytes: Math.min(...seen.map(({ heapBytes }) => heapBytes)),
       sentBytesPerSecond: ((after.sentBytes - before.sentBytes) / wallMs) * 1_000,
       longestPauseMs: Math.max(...seen.map(({ longestPauseMs }) => longestPauseMs)),

@@ -1,5 +1,5 @@
-// `npm run bench:gossip [-- --only growth|lifeguard|member] [--quick]`: bundles the bench and starts it. Thousands of
-// members in one process hold millions of records, so the heap is made large.
+// `npm run bench:gossip [-- --only growth|lifeguard|member] [--quick]`: bundles and runs the benchmark. The heap limit
+// is high because thousands of members in one process hold millions of records.
 import { join } from 'node:path';
 import { bundle, launch } from '../support/launch.mjs';
 

@@ -1,4 +1,6 @@
-/** A large pool in one process, on virtual time, that notes only what the bench asks for. */
+/**
+ * Simulates a large gossip pool in one process on virtual time, and reports only the events that the benchmarks need.
+ */
 import {
   createMemberlist,
   lanProfile,
@@ -12,10 +14,10 @@ import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 const port = 7946;
-/** About what the tags of a Consul client take. */
+/** The approximate size of a Consul client's tags. */
 const metaBytes = 160;
 const noMetrics: Metrics = { count() {}, gauge() {}, sample() {} };
-/** What a Consul agent announces. */
+/** The protocol versions that a Consul agent advertises. */
 const versions = {
   protocol: { min: 1, max: 5, current: 2 },
   delegate: { min: 2, max: 5, current: 4 },
@@ -23,7 +25,7 @@ const versions = {
 
 export type Happening = 'suspected' | 'joined' | 'left' | 'died';
 
-/** What one member found out about another, or about itself. */
+/** An event that one member observed about another member or about itself. */
 export interface Note {
   readonly happening: Happening;
   readonly about: string;
@@ -37,7 +39,7 @@ export interface SimulatedMember {
   readonly memberlist: Memberlist;
 }
 
-/** The network as one member has it; a place to make it worse. */
+/** The network of one member. A benchmark can wrap it to inject faults. */
 export interface MemberNetwork {
   readonly datagrams: DatagramNetwork;
   readonly streams: StreamNetwork;
@@ -54,9 +56,7 @@ export class SimulatedPool {
   readonly #meta: Uint8Array;
   #made = 0;
 
-  /**
-   * @param options.wrap the network of a host, as its member is to see it.
-   */
+  /** @param options.wrap wraps the network that a member uses. */
   constructor(options: {
     readonly seed: number;
     readonly profile?: Partial<MemberlistProfile>;
@@ -64,13 +64,13 @@ export class SimulatedPool {
   }) {
     this.random = new SeededRandom(options.seed);
     this.#network = new SimNetwork({ clock: this.clock, random: this.random.fork() });
-    // Compression costs the bench much time and changes no decision; sizes are those before it.
+    // Compression is slow and does not affect the protocol, so it is off and the reported sizes are uncompressed.
     this.#profile = { ...lanProfile, compress: false, ...options.profile };
     this.#wrap = options.wrap ?? ((host) => host);
     this.#meta = this.random.bytes(metaBytes);
   }
 
-  /** A pool of so many that have known each other for long. */
+  /** Starts a converged pool of the given size. */
   async start(size: number): Promise<void> {
     const known = Array.from({ length: size }, (_, i): MemberlistMember => {
       const address = addressOf(i);
@@ -86,11 +86,11 @@ export class SimulatedPool {
       };
     });
     for (let i = 0; i < size; i++) await this.add(known);
-    // What they still say about themselves.
+    // Let the members' initial alive broadcasts finish.
     await this.clock.advance(10_000);
   }
 
-  /** One more member. */
+  /** Adds one member. */
   async add(knownMembers: readonly MemberlistMember[] = []): Promise<SimulatedMember> {
     const number = this.#made++;
     const address = addressOf(number);

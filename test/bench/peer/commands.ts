@@ -1,4 +1,4 @@
-/** Processor time of the commands that people and probes type, and of a start: what each run costs. */
+/** Measures the start-up time of the agent and the CPU time of common CLI commands. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { progress } from '../support/report.ts';
@@ -8,7 +8,7 @@ import type { Figure, Note } from './figures.ts';
 
 const run = promisify(execFile);
 const commands: readonly { readonly ours: string; readonly theirs: string }[] = [
-  // The peer has no such command; probes ask it for its members.
+  // Consul has no `health` command, so health probes run `members` instead.
   { ours: 'health', theirs: 'members' },
   { ours: 'version', theirs: 'version' },
   { ours: 'members', theirs: 'members' },
@@ -30,7 +30,7 @@ export async function measureStarts(
   }
 }
 
-/** @param agents running, one for each program */
+/** @param agents one running agent for each program. */
 export async function measureCommands(
   subjects: readonly Subject[],
   agents: readonly RunningSubject[],
@@ -40,7 +40,7 @@ export async function measureCommands(
   for (const { ours, theirs } of commands) {
     progress(`command ${ours}`);
     const figure: Figure = { name: `processor time of \`${ours}\``, unit: 'ms', less: true, goal: 1.25 };
-    // Run by run: the speed of a shared machine changes by a third within seconds.
+    // The programs alternate on every run, because the speed of a shared machine varies by a third within seconds.
     for (const [at, { name, command, isPeer }] of takingTurns([...subjects.entries()], extent.commands)) {
       const { address, target } = agents[at]!;
       note(figure, name, await processorMsOf([...command, isPeer ? theirs : ours], `${address}:${target.port}`));
@@ -48,7 +48,7 @@ export async function measureCommands(
   }
 }
 
-/** The shell tells it to the millisecond; /proc counts in steps of ten. */
+/** Uses the shell's `time`, which has 1 ms resolution. /proc has only 10 ms. */
 async function processorMsOf(words: readonly string[], agent: string): Promise<number> {
   const env = { ...subjectEnv, CONSUL_HTTP_ADDR: agent, TIMEFORMAT: '%3U %3S', LC_ALL: 'C' };
   const { stderr } = await run('bash', ['-c', 'time "$@" 2>&1', 'bash', ...words], { env });

@@ -1,18 +1,18 @@
-/** The same content for all programs, and proof that it is there. */
+/** Loads the same data into every program and verifies that it has arrived. */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { RunningSubject } from '../support/subject.ts';
 
-/** Requests under way at a time. */
+/** The number of concurrent requests. */
 const parallel = 8;
-/** Operations in a transaction: as many as Consul takes. */
+/** The maximum number of operations that Consul accepts in one transaction. */
 const operationsMax = 64;
-/** What an agent has registered is in the catalog a moment later (ms). */
+/** The timeout for an agent's registrations to reach the catalog (ms). */
 const arrivalMs = 30_000;
 export const servicesFew = 50;
 const instances = 5;
 const nodesOfMany = 500;
 
-/** A KV pair and fifty services of the agent, five of them `web`. */
+/** Writes one KV pair and registers 50 services with the agent, five of which are named `web`. */
 export async function fillFew(subject: RunningSubject): Promise<void> {
   await inParallel(servicesFew, (made) =>
     subject.put('/v1/agent/service/register', {
@@ -30,7 +30,7 @@ export async function fillFew(subject: RunningSubject): Promise<void> {
   await expectCount(subject, '/v1/agent/services', servicesFew);
 }
 
-/** Services with five instances each, with a check, on nodes elsewhere. */
+/** Registers services on external nodes. Each service has five instances with one check each. */
 export async function fillMany(subject: RunningSubject, services: number): Promise<void> {
   const before = Object.keys(await subject.get<object>('/v1/catalog/services')).length;
   const nodeOf = (at: number): string => `node-${at % nodesOfMany}`;

@@ -1,33 +1,33 @@
-/** How much is measured. */
+/** The sizes and durations of the comparison with Consul. */
 export interface Extent {
-  /** Each figure of a load is the median of so many, the programs taking turns. */
+  /** Each figure is the median of this many rounds, in which the programs alternate. */
   readonly rounds: number;
-  /** The same for reads: many short ones, because the speed of a shared machine may halve for some seconds. */
+  /** The rounds for reads. They are many and short, because a shared machine can run at half speed for seconds. */
   readonly loadRounds: number;
-  /** Length of one load of reads, and of the one before them that does not count (s). */
+  /** The duration of one read load, and of the warm-up before the first one (s). */
   readonly loadS: number;
   readonly warmUpS: number;
-  /** Many, because Consul waits a random time before it elects itself. */
+  /** Many starts are needed, because Consul waits a random time before it elects itself. */
   readonly starts: number;
   /** Runs of each command. */
   readonly commands: number;
-  /** From leader to the look at the idle agent, and its length (ms). */
+  /** The delay from the election to the idle measurement, and the duration of that measurement (ms). */
   readonly settleMs: number;
   readonly idleMs: number;
   readonly watchers: number;
-  /** In each round. */
+  /** The number of writes that wake the watchers in each round. */
   readonly wakes: number;
-  /** Names in the big catalog; five instances of each. */
+  /** The number of services in the large catalog. Each has five instances. */
   readonly services: number;
-  /** Among how many services of one agent another one is registered. */
+  /** The numbers of existing services at which registering another one is measured. */
   readonly growth: readonly number[];
-  /** The same of ours alone: Consul would need many minutes to get there. */
+  /** An additional size for Portolan only, because Consul would take many minutes to reach it. */
   readonly growthOfOurs: number;
-  /** Length of a load of durable writes (s). */
+  /** The duration of one durable write load (s). */
   readonly writesS: number;
 }
 
-/** Ten minutes beside Consul, and about five for each further program. */
+/** Takes ten minutes for Portolan and Consul, and about five more for each additional program. */
 export const complete: Extent = {
   rounds: 3,
   loadRounds: 5,
@@ -45,7 +45,7 @@ export const complete: Extent = {
   writesS: 10,
 };
 
-/** Says whether it works, in two minutes. */
+/** A two-minute smoke test. */
 export const quick: Extent = {
   rounds: 1,
   loadRounds: 1,

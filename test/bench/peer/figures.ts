@@ -1,20 +1,20 @@
-/** What is told of each program, and the table of ratios made of it. */
+/** Collects the measurements of each program and builds the table of ratios. */
 import { type Bar, type Row, type Section, show } from '../support/report.ts';
 import { median } from '../support/stats.ts';
 
 export interface Figure {
   readonly name: string;
   readonly unit: string;
-  /** Whether less is better. */
+  /** True if a lower value is better. */
   readonly less?: boolean;
-  /** Bound of the ratio ours / peer; a lower bound unless less is better. */
+  /** The target ratio of Portolan to Consul. It is an upper bound if lower is better, and otherwise a lower bound. */
   readonly goal?: number;
 }
 
-/** Notes one measurement of a figure. */
+/** Records one measurement of a figure. */
 export type Note = (figure: Figure, subject: string, value: number) => void;
 
-/** All measurements, in the order in which the figures came. */
+/** All measurements, in the order in which the figures were first recorded. */
 export class Findings {
   readonly #rows = new Map<string, { readonly figure: Figure; readonly values: Map<string, number[]> }>();
 
@@ -25,8 +25,8 @@ export class Findings {
   };
 
   /**
-   * Medians side by side, and how many times the peer's figure each of ours is.
-   * @param ours the first is the one that the goals are for
+   * Builds a table of the medians and their ratios to Consul's.
+   * @param ours the Portolan builds. The goals apply to the first one.
    */
   section(title: string, method: string, ours: readonly string[], peer: string): Section {
     const rows: Row[] = [];

@@ -1,4 +1,7 @@
-/** What one more service costs an agent that has many, and whether others wait while it lists them. */
+/**
+ * Measures the cost of one more registration on an agent with many services, and how long listing them delays other
+ * requests.
+ */
 import { setTimeout as pause } from 'node:timers/promises';
 import { http } from '../support/http.ts';
 import { progress } from '../support/report.ts';
@@ -8,7 +11,7 @@ import { inParallel } from './contents.ts';
 import type { Extent } from './extent.ts';
 import type { Figure, Note } from './figures.ts';
 
-/** Registered one after the other at each size. */
+/** The number of sequential registrations at each size. */
 const samples = 50;
 
 export async function measureGrowth(subject: Subject, port: number, extent: Extent, note: Note): Promise<void> {
@@ -59,7 +62,7 @@ async function firstList(agent: RunningSubject): Promise<{ readonly tookMs: numb
   })();
   await pause(50);
   const startMs = performance.now();
-  // The text as it is: reading it here would hold up the one that waits beside it.
+  // The body is not parsed, because parsing would delay the concurrent request in this process.
   await http({ ...agent.target, agent: false } as never, 'GET', '/v1/agent/services');
   const tookMs = performance.now() - startMs;
   state.isListed = true;

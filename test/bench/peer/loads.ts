@@ -1,4 +1,4 @@
-/** Loads on running programs: each figure of one after the other, so that all have the same minute of the machine. */
+/** Runs each load against all programs back to back, so that they see the same machine conditions. */
 import { dnsLoad, httpLoad, type Throughput } from '../support/load.ts';
 import { progress } from '../support/report.ts';
 import { type RunningSubject, takingTurns } from '../support/subject.ts';
@@ -7,11 +7,11 @@ import type { Figure, Note } from './figures.ts';
 
 export interface LoadFigure extends Figure {
   readonly load: (subject: RunningSubject, seconds: number) => Promise<Throughput>;
-  /** Under which the program's resident memory after each load is noted. */
+  /** The figure that records the program's resident memory after each load. */
   readonly memory?: Figure;
 }
 
-/** Reads by so many clients at a time. */
+/** Defines the read loads for the given number of concurrent clients. */
 export function readLoads(
   where: string,
   clients: number,

@@ -1,6 +1,6 @@
 /**
- * Portolan and the real Consul with the same words on the same machine, in turns. What is told apart is the ratio:
- * absolute numbers are the machine's.
+ * Compares Portolan with Consul. Both run with the same arguments on the same machine, in alternating rounds. Only the
+ * ratios are meaningful, because absolute numbers depend on the machine.
  */
 import { execFileSync } from 'node:child_process';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -25,20 +25,22 @@ import { measureLoads, readLoads } from './loads.ts';
 import { measureWrites } from './writes.ts';
 
 const port = 21_200;
-/** Ports between programs that run at the same time. */
+/** The port offset between programs that run at the same time. */
 const portsEach = 100;
-/** Both close connections of a client beyond 200 unless told otherwise; Consul wants descriptors for all of them. */
+/**
+ * By default, both programs allow 200 connections per client. Consul requires enough file descriptors for the limit.
+ */
 const configuration = '-hcl=limits = { http_max_conns_per_client = 15000 }';
-/** Connections, and questions under way, of the loads on `-dev` and on a server with its log on disk. */
+/** The number of connections or DNS queries in flight, for `-dev` and for a server with its log on disk. */
 const clientsOfDev = 16;
 const clientsOfServer = 32;
-/** Resident memory of the registrator that runs beside Consul, idle (MB). */
+/** The resident memory of an idle gliderlabs/registrator, which is added to Consul's (MB). */
 const registratorMb = 7;
-/** Length of a load that lists the big catalog (s): in a shorter one Consul may end no answer. */
+/** The duration of a load that lists the large catalog (s). In a shorter one, Consul may complete no response. */
 const longListS = 3;
 
 const goals = { kv: 2.2, health: 7, a: 2.2, srv: 3.5 };
-/** The server's part of the work is the same for both. */
+/** The goals are lower for client agents, because both use the same Consul server. */
 const goalsOfClient = { kv: 1, health: 1, a: 1, srv: 1 };
 const idleFigure: Figure = { name: '`-dev`: processor time when idle', unit: '% of a core', less: true, goal: 0.4 };
 const idleMemoryFigure: Figure = {
@@ -157,13 +159,13 @@ async function measureServers(subjects: readonly Subject[], extent: Extent, note
     }
     const { kv, health, catalog, a, srv } = readLoads(where, clientsOfServer, 'many-7', goals);
     await measureLoads(running, [kv, health, a, srv], extent, note);
-    // Last, because Consul goes on with what was asked when the load is over.
+    // This load runs last, because Consul keeps processing its requests after it ends.
     await measureLoads(running, [catalog], { ...extent, loadRounds: extent.rounds, loadS: longListS }, note);
     for (const subject of running) note(memoryFigure(where), subject.name, subject.residentBytes() / 1e6);
   });
 }
 
-/** Every answer depends on what the one who asks may. */
+/** Measures reads with ACLs enabled, where every response depends on the caller's token. */
 async function measureRights(subjects: readonly Subject[], extent: Extent, note: Note): Promise<void> {
   const args = ['-hcl=acl = { enabled = true, default_policy = "allow" }'];
   await withAll(subjects, { servers: 1, args }, async (running) => {
@@ -173,7 +175,7 @@ async function measureRights(subjects: readonly Subject[], extent: Extent, note:
   });
 }
 
-/** Clients of a real server: what runs on most hosts. */
+/** Measures client agents of a Consul server, the role that most hosts run. */
 async function measureClients(subjects: readonly Subject[], peer: Subject, extent: Extent, note: Note): Promise<void> {
   const server = new RunningSubject(peer, {
     servers: 1,

@@ -1,4 +1,6 @@
-/** Durable writes: each acknowledged one is synced to disk by a majority of one or three servers. */
+/**
+ * Measures durable writes with one and three servers. A majority syncs each write to disk before it is acknowledged.
+ */
 import { setTimeout as pause } from 'node:timers/promises';
 import { httpLoad } from '../support/load.ts';
 import { RunningSubject, type Subject } from '../support/subject.ts';
@@ -9,9 +11,9 @@ import { type LoadFigure, measureLoads } from './loads.ts';
 const clients = 32;
 const keys = 10_000;
 const valueBytes = 64;
-/** Ports of one server. */
+/** The number of ports reserved for one server. */
 const portsEach = 10;
-/** The ratios of the first release, in loads of the same number and length (results/servers.md). */
+/** The ratios of the first release, measured with the same rounds and durations (results/servers.md). */
 const goals: Readonly<Record<number, number>> = { 1: 1.68, 3: 1.71 };
 
 export async function measureWrites(
@@ -54,7 +56,7 @@ function startCluster(subject: Subject, servers: number, port: number): readonly
   );
 }
 
-/** The one that the others follow, once all know it. */
+/** Waits until all servers report the same leader, and returns it. */
 async function leaderOf(servers: readonly RunningSubject[]): Promise<RunningSubject> {
   for (;;) {
     const said = await Promise.all(servers.map((server) => server.get<string>('/v1/status/leader')));

@@ -1,6 +1,6 @@
 /**
- * How long a secondary datacenter takes to copy all tokens and policies of the primary, and the longest pause of either
- * leader meanwhile: ours, then real Consul, in network namespaces. Every server has its log on disk.
+ * Measures how long a secondary datacenter takes to replicate all tokens and policies, and the longest pause of each
+ * leader during that time. Portolan and Consul run in network namespaces with their logs on disk.
  */
 import { readFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
@@ -24,19 +24,19 @@ const { values: options } = parseArgs({
     tokens: { type: 'string', default: '100000' },
     policies: { type: 'string', default: '10000' },
     rounds: { type: 'string', default: '3' },
-    /** In this order. */
+    /** The programs to measure, in order. */
     peers: { type: 'string', default: 'portolan,consul' },
   },
 });
 const master = '5b7c6a4e-6a7b-4b0e-9f59-0d3b4f3f6d01';
 const limitMs = 280_000;
-/** What no leader may keep its followers and clients waiting longer than (ms). */
+/** The longest allowed event loop pause of a leader (ms). */
 const pauseMsMax = 50;
 const recordsPerCommand = 1000;
-/** After a restore the leader takes up its duties anew, and writes a snapshot. */
+/** After a restore, the leader restarts its background tasks and writes a snapshot. */
 const restoreMs = 10_000;
 
-/** A snapshot with as many policies and tokens, as the API takes it. */
+/** Builds a snapshot archive with the given numbers of policies and tokens. */
 async function archive(policies: number, tokens: number): Promise<Buffer> {
   const random = new SeededRandom(1);
   const clock = new SystemClock();
@@ -89,7 +89,7 @@ async function archive(policies: number, tokens: number): Promise<Buffer> {
   return Buffer.concat(pieces);
 }
 
-/** As pauses.mjs writes it. */
+/** The format that pauses.mjs writes. */
 interface Pause {
   readonly clockMs: number;
   readonly waitedMs: number;
@@ -128,7 +128,7 @@ async function measure(kind: Kind, consul: string, snapshot: Buffer): Promise<Fi
     await cluster.startAll([main]);
     const restored = await main.request('PUT', '/v1/snapshot', { body: snapshot, timeoutMs: limitMs });
     if (restored.status !== 200) throw new Error(`cannot restore: ${restored.text}`);
-    // What a restore costs is another matter.
+    // The cost of the restore is excluded from the measurement.
     await new Promise((resolve) => setTimeout(resolve, restoreMs));
     const branch = add('branch', {
       acl: { ...acl, tokens: { replication: master, default: master } },
@@ -136,7 +136,7 @@ async function measure(kind: Kind, consul: string, snapshot: Buffer): Promise<Fi
       retry_interval_wan: '1s',
     });
     await cluster.startAll([branch]);
-    // Until it runs, the new server takes the machine from the other: on machines of their own it could not.
+    // Reset the recorded pauses. The starting server competes with the other for the CPU, unlike on separate machines.
     if (kind === 'portolan') for (const { pid } of [main, branch]) process.kill(pid, 'SIGUSR2');
     const began = performance.now();
     await waitUntil(
@@ -165,7 +165,7 @@ async function measure(kind: Kind, consul: string, snapshot: Buffer): Promise<Fi
   }
 }
 
-/** The longest turn, and in brackets what of it was waited for a processor and what was collecting garbage. */
+/** Formats the longest pause, with its CPU wait time and garbage collection time in parentheses. */
 function told(pause: Pause): string {
   return `${pause.clockMs.toFixed(0)} (${pause.waitedMs.toFixed(0)}, ${pause.collectedMs.toFixed(0)})`;
 }

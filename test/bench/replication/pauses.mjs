@@ -1,20 +1,20 @@
-// Loaded into a server: writes its longest turn of the event loop into the file PAUSES, as JSON. SIGUSR2 begins anew:
-// the start is no pause of a server that serves.
-// On a machine that others use, a turn may be long because its thread waits for a processor. So beside the time on the
-// clock stands what the thread worked and how long it waited.
+// Preload script that writes a server's longest event loop pause as JSON to the file named by PAUSES. SIGUSR2 resets
+// it, to exclude start-up.
+// On a shared machine, a pause can be long because the thread waits for a CPU. The report therefore has the CPU time
+// and the wait time next to the wall-clock time.
 import { readFileSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import { PerformanceObserver } from 'node:perf_hooks';
 
-/** Between two looks (ms). */
+/** The sampling interval (ms). */
 const everyMs = 5;
 const nsPerMs = 1e6;
-/** Collections are told of a turn late: it is written what there was when they are known (ms). */
+/** Garbage collection entries are delivered late, so the report is written after this delay (ms). */
 const toldMs = 50;
-/** More do not come in that time. */
+/** An upper bound for the number of collections during that delay. */
 const collectionsMax = 50;
 
-/** What this thread has worked, and waited for a processor, so far (ms). Helpers that collect garbage are others. */
+/** Returns this thread's total CPU time and run queue wait time (ms). GC helper threads are not included. */
 function soFar() {
   const [worked, waited] = readFileSync('/proc/self/schedstat', 'utf8').split(' ');
   return { workedMs: Number(worked) / nsPerMs, waitedMs: Number(waited) / nsPerMs };
@@ -22,7 +22,7 @@ function soFar() {
 
 let longest;
 let collections = [];
-/** One write after the other, and none that holds up what is measured: the disk is busy. */
+/** Writes are serialized and asynchronous, so that the busy disk does not block the measured process. */
 let written = Promise.resolve();
 
 function begin() {

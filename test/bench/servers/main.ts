@@ -1,7 +1,8 @@
 /**
- * `npm run bench:servers [-- --quick] [--servers 1|3] [--record name]`: servers that keep what they acknowledge, ours and the real
- * Consul's, one after the other in alternating rounds on the same disk: each acknowledged write is synced by a majority.
- * One server, and three in network namespaces. The generator shares the machine, so what counts are the ratios.
+ * `npm run bench:servers [-- --quick] [--servers 1|3] [--record name]`: compares the durable writes of Portolan and
+ * Consul servers in alternating rounds on the same disk. A majority syncs each write before it is acknowledged.
+ * Clusters of one and three servers run in network namespaces. The load generator shares the machine, so only the
+ * ratios are meaningful.
  */
 import { execFile, execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -27,28 +28,28 @@ const run = promisify(execFile);
 const { values: options } = parseArgs({
   options: {
     quick: { type: 'boolean', default: false },
-    /** Only a cluster of so many. */
+    /** Measures only this cluster size. */
     servers: { type: 'string' },
-    /** Name of the report, to be kept in the repository. */
+    /** The name of the report, for committing it to the repository. */
     record: { type: 'string', default: 'servers' },
   },
 });
 const root = process.cwd();
 const rounds = options.quick ? 1 : 3;
-/** Length of one load (s); one of `warmUpS` before it does not count. */
+/** The duration of one load (s). An unmeasured load of `warmUpS` runs first. */
 const loadS = options.quick ? 3 : 10;
 const warmUpS = 2;
 const clientCounts = [1, 32, 256];
-/** Keys that the loads write in turn, and the bytes of a value. */
+/** The number of keys that the loads cycle through, and the size of each value. */
 const keys = 100_000;
 const valueBytes = 64;
-/** State behind the restart and the memory, written in transactions of as many as the API takes. */
+/** The number of keys for the restart and memory measurements. They are written in maximum-size transactions. */
 const bigKeys = options.quick ? 50_000 : 1_000_000;
 const keysATransaction = 64;
 const writersOfBigState = 16;
-/** Reading a million keys back (ms). */
+/** The timeout for a restart that loads a million keys (ms). */
 const restartLimitMs = 600_000;
-/** At least the peer's throughput from this many clients on, and its 99th percentile. */
+/** From this many clients on, throughput and 99th percentile latency must be at least as good as Consul's. */
 const goalFromClients = 32;
 const settleMs = 2_000;
 
@@ -73,7 +74,10 @@ interface Load {
   readonly p99Ms: number;
 }
 
-/** PUTs over so many connections. @throws when an answer is no success */
+/**
+ * Sends PUT requests over `clients` connections.
+ * @throws if any request fails.
+ */
 async function puts(target: Member, clients: number, seconds: number): Promise<Load> {
   const folder = mkdtempSync(join(tmpdir(), 'portolan-load-'));
   try {
@@ -135,7 +139,7 @@ async function measure(kind: Kind, consul: string, servers: number): Promise<voi
   }
 }
 
-/** Saves one snapshot after the other until `body` is done. */
+/** Saves snapshots continuously until `body` finishes. */
 async function whileSnapshots(cluster: Cluster, leader: Member, body: () => Promise<void>): Promise<void> {
   const state = { going: true };
   const saving = (async () => {

@@ -1,4 +1,4 @@
-// `npm run bench:servers [-- --quick] [--record name]`: builds the agent and the bench, and starts it.
+// `npm run bench:servers [-- --quick] [--record name]`: builds the agent and runs the benchmark.
 import { join } from 'node:path';
 import { bundle, copyOfAgent, launch } from '../support/launch.mjs';
 

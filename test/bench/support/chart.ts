@@ -1,10 +1,10 @@
-/** Ratios as bars: one column to read from top to bottom, on a logarithmic axis where 1 is "as good as the peer". */
+/** Renders ratios as horizontal bars on a logarithmic axis, where 1 means equal to Consul. */
 
 export interface Bar {
   readonly name: string;
-  /** How many times as good as the peer; above 1 is better. */
+  /** The ratio to Consul. Values above 1 are better. */
   readonly value: number;
-  /** The numbers behind it. */
+  /** The absolute numbers, shown next to the bar. */
   readonly text: string;
   readonly goal?: number;
 }
@@ -21,10 +21,10 @@ const right = 190;
 const top = 64;
 const rowHeight = 24;
 const barHeight = 14;
-/** Where the axis ends; longer bars are cut there, their number stands beside them. */
+/** The end of the axis. Longer bars are clipped, and their label shows the real value. */
 const valueMax = 32;
 
-/** A picture that needs no font, script or style from elsewhere. */
+/** Renders a self-contained SVG without external fonts, scripts or styles. */
 export function barChart({ title, bars }: BarChart): string {
   const finite = bars.filter(({ value }) => Number.isFinite(value) && value > 0);
   const ends = finite.flatMap(({ value, goal }) => [value, goal ?? 1]);

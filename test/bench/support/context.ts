@@ -1,13 +1,13 @@
-/** What every measurement is given. */
+/** The settings that every measurement receives. */
 export interface Context {
   /** The project's folder. */
   readonly root: string;
-  /** The bundle under measurement, a copy of its own that no build replaces meanwhile. */
+  /** A private copy of the measured bundle, so that a concurrent build cannot replace it. */
   readonly bundle: string;
-  /** The bundle of an earlier build, which the comparison with Consul runs beside it with the last of the nodes. */
+  /** The bundle of an earlier build, which the comparison with Consul also measures. */
   readonly former: string | undefined;
-  /** Fewer repetitions: to see whether it works, not to quote. */
+  /** Runs fewer repetitions as a smoke test. The results should not be quoted. */
   readonly quick: boolean;
-  /** The Node.js that the measured agent runs with; the comparison with Consul takes several, the first being told of. */
+  /** The Node.js binaries that run the agent. The comparison with Consul uses all, and its goals apply to the first. */
   readonly nodes: readonly string[];
 }

@@ -1,10 +1,10 @@
-/** An engine of our own with an agent beside it, in the engine's network namespace. */
+/** Starts a private Docker engine and an agent in the engine's network namespace. */
 import { startEngine, type TestEngine } from '../../engine/support/dockerd.ts';
 import type { Context } from './context.ts';
 import { EngineApi } from './engine-api.ts';
 import { portolan, RunningSubject } from './subject.ts';
 
-/** Five ports from here on, in the engine's namespace. */
+/** The first of five consecutive ports in the engine's namespace. */
 const port = 21_000;
 
 export interface EngineAgent {

@@ -1,17 +1,17 @@
 /**
- * The few Engine requests the bench makes, straight to the socket: starting the docker command line for each would cost
- * more than what is measured.
+ * A minimal Docker Engine API client for the benchmarks. Spawning the docker CLI for each request would take longer
+ * than the operations that are measured.
  */
 import { Agent, request } from 'node:http';
 import { http, type HttpTarget, json } from './http.ts';
 
-/** The oldest API that all current engines speak. */
+/** The oldest API version that all current engines support. */
 const apiVersion = 'v1.41';
 
 export interface LifeEvent {
   readonly id: string;
   readonly action: 'start' | 'die';
-  /** The engine's own time of the event, Unix time in ms. */
+  /** The engine's timestamp of the event, in ms since the Unix epoch. */
   readonly atMs: number;
 }
 
@@ -57,13 +57,16 @@ export class EngineApi {
     return (await json<{ State: { Running: boolean } }>(this.#target, 'GET', path)).State.Running;
   }
 
-  /** Removes it, running or not. */
+  /** Removes the container even if it is running. */
   async remove(id: string): Promise<void> {
     const { status, text } = await http(this.#target, 'DELETE', `/${apiVersion}/containers/${id}?force=true&v=true`);
     if (status >= 300 && status !== 404) throw new Error(`DELETE container: ${status} ${text.trim()}`);
   }
 
-  /** Calls back with each start and end of a container. @returns how to end it, once the stream stands. */
+  /**
+   * Calls `onEvent` for each container start and exit.
+   * @returns a function that closes the stream, once the stream is established.
+   */
   follow(onEvent: (event: LifeEvent) => void): Promise<() => void> {
     const filters = encodeURIComponent(JSON.stringify({ type: ['container'], event: ['start', 'die'] }));
     return new Promise((resolve, reject) => {

@@ -1,7 +1,7 @@
 /**
- * Many clients that block on one service: how much each costs while it waits, and how long it takes from a write until
- * the last of them has its answer. The clients are bare sockets that read into one buffer, so that most of the time
- * measured is the server's: they share the machine with it.
+ * Measures many blocking queries on one service: the memory per waiting client, and the time from a write until the
+ * last client has its response. The clients share the machine with the server, so they are raw sockets with one shared
+ * read buffer to keep their overhead low.
  */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
@@ -9,27 +9,25 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { RunningSubject } from './subject.ts';
 
 export interface FanOut {
-  /** From before the write to the last wake, one number a write (ms). */
+  /** For each write, the time from its start to the last response (ms). */
   readonly lastWakeMs: readonly number[];
   /** Resident memory that one waiting client adds, connection included. */
   readonly bytesPerWatcher: number;
 }
 
-/** Connections begun at a time; the backlog of a listener is no longer. */
+/** The number of connections opened at a time, which must fit the listen backlog. */
 const openingMax = 256;
-/** A server that uses less processor time than this in a look has come to rest (ms of {@link lookMs}). */
+/** A server is idle if it uses at most this much CPU time in one {@link pollMs} interval (ms). */
 const restMs = 20;
 const lookMs = 500;
-/** It is looked at so often at most. */
 const looksMax = 60;
-/** A wake that takes longer has been lost (ms). */
+/** The timeout for a watcher's response (ms). */
 const limitMs = 60_000;
 
 const service = 'watched';
 
-/** Longest piece of an answer read at a time (bytes). */
 const pieceBytesMax = 64 * 1024;
-/** What has come on any of the connections; it is looked at before the next read. */
+/** All connections share this buffer. Its content is consumed before the next read. */
 const piece = Buffer.allocUnsafe(pieceBytesMax);
 
 export async function measureFanOut(subject: RunningSubject, watchers: number, writes: number): Promise<FanOut> {
@@ -69,7 +67,7 @@ export async function measureFanOut(subject: RunningSubject, watchers: number, w
   }
 }
 
-/** Until every question has arrived and nothing is left to be done. */
+/** Waits until the server has received all requests and is idle. */
 async function rest(subject: RunningSubject): Promise<void> {
   for (let looks = 0; looks < looksMax; looks++) {
     const beforeMs = subject.processorMs();
@@ -107,10 +105,10 @@ class Watcher {
     this.opened = once(this.#socket, 'connect');
   }
 
-  /** Blocks on the index of the last answer; the first question does not block. */
+  /** Sends a blocking query with the index of the last response. The first query does not block. */
   ask(): Promise<void> {
     const answer = new Promise<void>((resolve, reject) => (this.#answered = { resolve, reject }));
-    // Whoever waits for it hears of a failure; while nobody does, it must not end the process.
+    // Prevent an unhandled rejection. A caller that awaits the promise still receives the error.
     answer.catch(() => undefined);
     this.#socket.write(
       `GET /v1/health/service/${service}?index=${this.#index}&wait=10m HTTP/1.1\r\nHost: ${this.#host}\r\n\r\n`,

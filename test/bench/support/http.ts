@@ -1,14 +1,14 @@
-/** One HTTP request, with everything a bench needs to say where to and how. */
+/** A minimal HTTP client for the benchmarks. */
 import { type Agent, request } from 'node:http';
 
-/** A request that takes longer has failed (ms); blocking queries wait less. */
+/** The request timeout (ms). Blocking queries use a shorter wait time. */
 const limitMs = 90_000;
 
 export interface HttpTarget {
   readonly host?: string;
   readonly port?: number;
   readonly socketPath?: string;
-  /** Connections kept open; without it each request makes its own. */
+  /** A keep-alive agent. Without one, each request opens its own connection. */
   readonly agent?: Agent;
 }
 
@@ -18,7 +18,10 @@ export interface HttpAnswer {
   readonly text: string;
 }
 
-/** @throws on a connection that fails; any status is an answer. */
+/**
+ * Resolves for any HTTP status.
+ * @throws if the connection fails.
+ */
 export function http(
   target: HttpTarget,
   method: string,
@@ -52,7 +55,10 @@ export function http(
   });
 }
 
-/** The JSON of a successful answer. @throws on any other status. */
+/**
+ * Returns the parsed JSON body.
+ * @throws if the status is 300 or higher.
+ */
 export async function json<T>(target: HttpTarget, method: string, path: string, body?: unknown): Promise<T> {
   const { status, text } = await http(target, method, path, body);
   if (status >= 300) throw new Error(`${method} ${path}: ${status} ${text.trim()}`);

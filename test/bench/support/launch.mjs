@@ -1,5 +1,5 @@
-// What every bench and some tests need first: their own TypeScript bundled (Node 20 runs none), and a copy of the agent,
-// so that a build meanwhile does not change what is measured.
+// Helpers that launch the benchmarks and some tests. They bundle TypeScript, which Node.js 20 cannot run, and copy the
+// agent, so that a concurrent build does not change what is measured.
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, cpSync, existsSync, mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -13,12 +13,15 @@ function prepare(step) {
   if (status !== 0) process.exit(status ?? 1);
 }
 
-/** Installs what the project needs, unless that was done. */
+/** Installs the project's dependencies if they are missing. */
 function setUp() {
   if (!existsSync(join(root, 'node_modules', 'esbuild'))) prepare('deploy/build/setup.mjs');
 }
 
-/** Builds the agent, or takes the one of PORTOLAN_BUNDLE. @returns the path of a copy of this name */
+/**
+ * Builds the agent, unless PORTOLAN_BUNDLE names one, and copies it to `name`.
+ * @returns the path of the copy.
+ */
 export function copyOfAgent(name) {
   setUp();
   const given = process.env.PORTOLAN_BUNDLE;
@@ -27,7 +30,7 @@ export function copyOfAgent(name) {
   const copy = join(cache, name);
   const program = given ?? join(root, 'dist', 'portolan.js');
   copyFileSync(program, copy);
-  // What it loads, and how Node.js is to read it. Programs of former versions have neither.
+  // Copy the lazily loaded chunks and the package.json that sets the module type. Older builds have neither.
   for (const name of ['parts', 'package.json']) {
     const beside = join(dirname(program), name);
     if (existsSync(beside))
@@ -36,7 +39,10 @@ export function copyOfAgent(name) {
   return copy;
 }
 
-/** Makes `<name>.mjs` of each entry point, given by name. @returns the folder of them */
+/**
+ * Bundles each entry point to `<name>.mjs`.
+ * @returns the output folder.
+ */
 export async function bundle(entryPoints, outdir = cache) {
   setUp();
   const { build } = await import('esbuild');
@@ -55,7 +61,7 @@ export async function bundle(entryPoints, outdir = cache) {
   return outdir;
 }
 
-/** Runs a bundle with this command's arguments to its end, and ends with its code. */
+/** Runs a bundle with this process's arguments, and exits with its exit code. */
 export function launch(path, { flags = [], env = {} } = {}) {
   const { status } = spawnSync(process.execPath, [...flags, path, ...process.argv.slice(2)], {
     cwd: root,

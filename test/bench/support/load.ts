@@ -1,4 +1,4 @@
-/** Load from the usual generators, wrk and dnsperf, and what they say about the answers. */
+/** Generates load with wrk and dnsperf, and parses their reports. */
 import { execFile, execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,20 +9,20 @@ import type { RunningSubject } from './subject.ts';
 const run = promisify(execFile);
 
 export interface Throughput {
-  /** Answers a second. */
+  /** Responses per second. */
   readonly perSecond: number;
 }
 
 export interface HttpLoad {
   readonly path: string;
   readonly connections: number;
-  /** Makes each request a PUT of this. */
+  /** If set, each request is a PUT with this body. */
   readonly body?: string;
-  /** So many keys below `path` are written in turn. */
+  /** The number of keys below `path` that the writes cycle through. */
   readonly keys?: number;
 }
 
-/** @throws when an answer is no success. */
+/** @throws if any request fails. */
 export async function httpLoad(subject: RunningSubject, load: HttpLoad, seconds: number): Promise<Throughput> {
   return await inFolder(async (folder) => {
     const { path, connections, body, keys = 0 } = load;
@@ -48,7 +48,7 @@ end
   });
 }
 
-/** @throws when an answer is no success or too many are lost. */
+/** @throws if any response code is not NOERROR. */
 export async function dnsLoad(
   subject: RunningSubject,
   question: { readonly name: string; readonly type: 'A' | 'SRV'; readonly edns: boolean; readonly underWay: number },
@@ -76,7 +76,7 @@ export async function dnsLoad(
   });
 }
 
-/** What keeps the generators from running, if anything. */
+/** Returns an installation hint if a load generator is missing. */
 export function missingTool(): string | undefined {
   const missing = ['wrk', 'dnsperf'].filter((tool) => {
     try {

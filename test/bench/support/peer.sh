@@ -1,7 +1,7 @@
 #!/bin/sh
-# Fetches the program that the bench compares with, Consul 1.8.7 as Debian 11 ships it, without installing it: apt with
-# lists of its own, unpacked into .cache/peer. Prints the path of the binary. The archive is the one this machine's apt
-# uses. Does nothing when it is there, or when `consul` is installed in this version.
+# Downloads Consul 1.8.7 from Debian 11 and unpacks it into .cache/peer without installing it. It uses this machine's
+# Debian mirror with separate apt lists, and prints the path of the binary. The download is skipped if that version is
+# already cached or installed as `consul`.
 set -eu
 
 version=1.8.7
@@ -16,7 +16,7 @@ installed=$(command -v consul || true)
 if [ -n "$installed" ] && is_peer "$installed"; then echo "$installed"; exit 0; fi
 
 command -v apt-get >/dev/null 2>&1 || { echo "peer: no apt-get here; install Consul $version as \`consul\`" >&2; exit 1; }
-# Both formats of sources, the first archive whose path ends in /debian.
+# Use the first mirror whose path ends in /debian, from either format of the apt sources.
 archive=$(cat /etc/apt/sources.list /etc/apt/sources.list.d/*.list /etc/apt/sources.list.d/*.sources 2>/dev/null |
   grep -v '^ *#' | grep -oE '[a-z+]+://[^] ]+/debian/?( |$)' | head -n 1 | tr -d ' ')
 [ -n "$archive" ] || { echo "peer: no Debian archive among apt's sources; install Consul $version as \`consul\`" >&2; exit 1; }

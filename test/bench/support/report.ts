@@ -1,6 +1,6 @@
 /**
- * What the bench says: sections of tables, on the terminal for people, as Markdown for the record and as JSON for
- * programs. Progress goes to stderr, so stdout is the report and nothing else.
+ * Writes benchmark reports as terminal tables, Markdown and JSON. Progress goes to stderr, so stdout contains only the
+ * report.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ export type { Bar } from './chart.ts';
 
 export interface Row {
   readonly cells: readonly string[];
-  /** Whether the row keeps its limit; undefined when it has none. */
+  /** True if the row meets its limit, and undefined if it has no limit. */
   readonly kept?: boolean;
 }
 
@@ -22,9 +22,9 @@ export interface Section {
   readonly method: string;
   readonly columns: readonly string[];
   readonly rows: readonly Row[];
-  /** The same as a picture. */
+  /** The same results as a bar chart. */
   readonly bars?: BarChart;
-  /** Files beside the report. */
+  /** Image files in the report's folder. */
   readonly images?: readonly { readonly file: string; readonly title: string }[];
   /** The numbers behind the table. */
   readonly data: unknown;
@@ -38,7 +38,7 @@ export interface Machine {
   readonly memoryGib: number;
   readonly kernel: string;
   readonly node: string;
-  /** Average runnable processes over the last minute: well above 0 at the start means others used the machine. */
+  /** The one-minute load average. A value well above 0 at the start means that the machine had other work. */
   readonly loadAtStart: number;
   readonly loadAtEnd: number;
 }
@@ -61,7 +61,7 @@ export function progress(text: string): void {
   process.stderr.write(`bench: ${text}\n`);
 }
 
-/** One decimal for small numbers, none for big ones. */
+/** Formats a number with two decimals below 10, one below 100, and none above. */
 export function show(value: number, unit = ''): string {
   const text = Math.abs(value) < 100 ? value.toFixed(Math.abs(value) < 10 ? 2 : 1) : Math.round(value).toString();
   return unit === '' ? text : `${text} ${unit}`;
@@ -82,7 +82,10 @@ export function printSection(section: Section): void {
   );
 }
 
-/** Writes `<name>.md`, `<name>.json` and, of a section with bars, `<name>.svg`. @param command what repeats the measurement */
+/**
+ * Writes `<name>.md`, `<name>.json` and, for a section with bars, `<name>.svg`.
+ * @param command the command that repeats the measurement.
+ */
 export function writeReport(
   dir: string,
   name: string,

@@ -1,4 +1,4 @@
-/** Numbers of a sample: what a table needs, nothing that hides its tail. */
+/** Statistics for the benchmark reports. */
 
 /** The value below which the share `q` of the sample lies; interpolated. NaN for an empty sample. */
 export function quantile(sample: readonly number[], q: number): number {
@@ -13,7 +13,7 @@ export function median(sample: readonly number[]): number {
   return quantile(sample, 0.5);
 }
 
-/** Rise of the least-squares line through the points: y for each x. */
+/** Returns the slope of the least-squares line through the points. */
 export function slope(points: readonly { readonly x: number; readonly y: number }[]): number {
   const meanX = points.reduce((sum, { x }) => sum + x, 0) / points.length;
   const meanY = points.reduce((sum, { y }) => sum + y, 0) / points.length;

@@ -1,7 +1,4 @@
-/**
- * A program under measurement: Portolan or the real Consul, started with the same words. Both understand them; that is
- * the point of Portolan's command line.
- */
+/** Starts and monitors a measured program, Portolan or Consul. Both accept the same command-line arguments. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -11,21 +8,20 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { http, type HttpTarget, json } from './http.ts';
 
-/** A start that takes longer has failed (ms). */
+/** The start-up timeout (ms). */
 const startLimitMs = 60_000;
 const stopLimitMs = 10_000;
-/** Time between two tries to connect while it starts (ms); bounds the error of start times. */
+/** The interval between connection attempts during start-up (ms). It bounds the error of the measured start time. */
 const pollMs = 1;
 
 export interface Subject {
   readonly name: string;
   readonly command: readonly string[];
-  /** The real Consul. */
   readonly isPeer: boolean;
 }
 
 export interface SubjectOptions {
-  /** Where it serves and is asked. Default 127.0.0.1. */
+  /** The address that the agent serves on. The default is 127.0.0.1. */
   readonly address?: string;
   /** Network namespace file, "" for the machine's own. */
   readonly netns?: string;
@@ -33,18 +29,18 @@ export interface SubjectOptions {
   readonly port: number;
   readonly env?: Readonly<Record<string, string>>;
   readonly args?: readonly string[];
-  /** A server with its data on disk, one of so many, in the place of `-dev`. */
+  /** Runs a server with its data on disk instead of `-dev`. The value is the expected number of servers. */
   readonly servers?: number;
-  /** A client of the server with this gossip port, in the place of both. */
+  /** Runs a client agent that joins the server at this gossip port. It overrides `servers`. */
   readonly joins?: number;
-  /** Its name. */
+  /** The node name. */
   readonly node?: string;
 }
 
 export interface StartTimes {
-  /** From exec to the first HTTP answer, ms. */
+  /** The time from exec to the first HTTP response, in ms. */
   readonly answerMs: number;
-  /** From exec to a known leader, ms. */
+  /** The time from exec until a leader is reported, in ms. */
   readonly leaderMs: number;
 }
 
@@ -52,12 +48,14 @@ export function portolan(bundle: string, node: string = process.execPath): Subje
   return { name: 'Portolan', command: [node, bundle], isPeer: false };
 }
 
-/** Who takes a turn, round after round: forth and back, so that none always has the warmer machine. */
+/**
+ * Returns the run order for all rounds. It reverses every round, so that no program always runs on a warmer machine.
+ */
 export function takingTurns<T>(subjects: readonly T[], rounds: number): readonly T[] {
   return Array.from({ length: rounds }, (_, round) => (round % 2 === 0 ? subjects : subjects.toReversed())).flat();
 }
 
-/** The real Consul, fetched when it is not there; or why it cannot be had. */
+/** Returns Consul, which is downloaded if needed, or the reason why it is unavailable. */
 export function consulOrReason(root: string): Subject | string {
   const script = join(root, 'test/bench/support/peer.sh');
   try {
@@ -70,16 +68,16 @@ export function consulOrReason(root: string): Subject | string {
   }
 }
 
-/** An agent finds the engine of whoever measures by itself, and would watch and check the containers there. */
+/** Without this, the agent would find the developer's Docker engine and would watch and check its containers. */
 const noEngine = 'unix:///nonexistent/portolan-bench/docker.sock';
 
 /**
- * Of all that is measured. Node.js 20 reads the certificates that a machine behind a proxy names before it runs any
- * program, which takes longer than a whole command; nothing here speaks TLS.
+ * The environment of all measured programs. Node.js 20 reads NODE_EXTRA_CA_CERTS at start-up, which takes longer than a
+ * whole command. The benchmarks do not use TLS, so the variable is unset.
  */
 export const subjectEnv: NodeJS.ProcessEnv = { ...process.env, DOCKER_HOST: noEngine, NODE_EXTRA_CA_CERTS: undefined };
 
-/** Those that a bench which is broken off would leave behind. */
+/** The child processes to kill if the benchmark is interrupted. */
 const running = new Set<ChildProcess>();
 process.on('exit', () => running.forEach((child) => child.kill('SIGKILL')));
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => process.exit(1));
@@ -146,12 +144,12 @@ export class RunningSubject {
     return this.#child.pid ?? 0;
   }
 
-  /** The end of what it wrote. */
+  /** The last part of the program's output. */
   get log(): string {
     return this.#log;
   }
 
-  /** Waits for its first answer and for a leader. */
+  /** Waits for the first HTTP response and for a leader. */
   async started(): Promise<StartTimes> {
     let answerMs: number | undefined;
     for (;;) {
@@ -164,7 +162,7 @@ export class RunningSubject {
       const answer = await http({ host, port }, 'GET', '/v1/status/leader').catch(() => undefined);
       const nowMs = performance.now() - this.#startedMs;
       if (answer !== undefined) answerMs ??= nowMs;
-      // In `-dev` a line's end follows, also behind the empty name of no leader.
+      // The body is parsed because `-dev` appends a newline, even to the empty string that means no leader.
       if (answer?.status === 200 && JSON.parse(answer.text) !== '') return { answerMs: answerMs!, leaderMs: nowMs };
       await pause(pollMs);
     }
@@ -183,22 +181,24 @@ export class RunningSubject {
   }
 
   /**
-   * Resident memory now, bytes.
-   * @param part `RssAnon` leaves out the pages of the program's files, which processes share and the kernel may drop.
+   * Returns the current resident memory in bytes.
+   * @param part `RssAnon` excludes file-backed pages, which processes share and the kernel can drop.
    */
   residentBytes(part: 'VmRSS' | 'RssAnon' = 'VmRSS'): number {
     const status = readFileSync(`/proc/${this.pid}/status`, 'utf8');
     return Number(new RegExp(`^${part}:\\s+(\\d+) kB`, 'm').exec(status)?.[1]) * 1024;
   }
 
-  /** Processor time used so far, all threads, ms. */
+  /** Returns the CPU time of all threads so far, in ms. */
   processorMs(): number {
     const fields = readFileSync(`/proc/${this.pid}/stat`, 'utf8').split(') ')[1]!.split(' ');
     // utime and stime, in ticks of 10 ms.
     return (Number(fields[11]) + Number(fields[12])) * 10;
   }
 
-  /** The same to the microsecond, for short looks; without threads that have ended. */
+  /**
+   * Returns the CPU time with microsecond resolution, for short intervals. Threads that have exited are not counted.
+   */
   exactProcessorMs(): number {
     const tasks = `/proc/${this.pid}/task`;
     return readdirSync(tasks)
@@ -223,7 +223,7 @@ export class RunningSubject {
   }
 }
 
-/** Starts an agent and ends it again. */
+/** Starts an agent, measures its start-up and stops it. */
 export async function timeStart(subject: Subject, port: number): Promise<StartTimes> {
   const running = new RunningSubject(subject, { port });
   try {

@@ -1,18 +1,20 @@
-// Loaded into an agent: what its thread computed in the longest turn of the event loop, and in the longest collection of
-// garbage. SIGUSR2 writes both into the file TURNS and begins anew.
-// Time on the clock would tell of others on the machine, so the processor's time of the thread is taken.
+// Preload script that records the agent's longest event loop iteration and longest garbage collection. SIGUSR2 writes
+// both to the file in $TURNS and resets them.
+// Iterations are measured in CPU time of the thread, because wall-clock time depends on other load on the machine.
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { PerformanceObserver } from 'node:perf_hooks';
 
-/** Between two looks (ms); a turn that is shorter may be counted with the next. */
+/** The sampling interval (ms). A shorter iteration may be counted together with the next one. */
 const everyMs = 1;
 const nsPerMs = 1e6;
-/** Turns that may become the longest one: garbage collected in them is told of later, and taken off. */
+/** Several candidates are kept, because their garbage collection time is reported later and then subtracted. */
 const keptTurns = 20;
 
-/** Threads that collect garbage beside this one hold nobody up. */
+/**
+ * Returns the CPU time of the main thread. GC helper threads are excluded, because they do not block the event loop.
+ */
 function workedMs() {
-  // The kernel brings the figure up to date when it is asked this; otherwise only with its tick, every 4 ms.
+  // This call makes the kernel update the counter. Otherwise it is updated only on the 4 ms tick.
   process.cpuUsage();
   return Number(readFileSync('/proc/self/schedstat', 'utf8').split(' ')[0]) / nsPerMs;
 }
@@ -46,7 +48,7 @@ function collectedIn({ from, to }) {
 }
 
 process.on('SIGUSR2', () => {
-  // Collections are told of a turn late.
+  // Garbage collection entries are delivered one iteration late.
   setTimeout(() => {
     const turnMs = Math.max(0, ...turns.map((turn) => turn.workedMs - collectedIn(turn)));
     const collectionMs = Math.max(0, ...collections.map(({ duration }) => duration));

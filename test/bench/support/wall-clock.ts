@@ -1,10 +1,10 @@
 /**
- * Wall time finer than a millisecond, to compare with the engine's event times. `Date.now()` is whole milliseconds;
- * the moment at which it ticks sets the offset of the monotonic clock, to a few microseconds.
+ * Provides wall-clock time with sub-millisecond resolution, for comparison with the engine's event timestamps. The
+ * moment at which `Date.now()` ticks gives the offset of the monotonic clock to within a few microseconds.
  */
 let offsetMs = 0;
 
-/** Sets the offset anew; takes up to one millisecond of spinning. Before each sample, so that no drift adds up. */
+/** Recomputes the offset, which spins for up to 1 ms. Call it before each sample, so that drift does not accumulate. */
 export function calibrate(): void {
   const before = Date.now();
   let now = before;
