@@ -1,15 +1,15 @@
-// A clock on which time passes by looking at it, as if what lies between two looks took long: so work lets others have
-// their turn in a test as it does on a busy agent. Everything but turns waits for virtual time.
+// A clock that advances on every read, so that time-sliced work yields in a test as it does on a busy agent. Timers
+// with a zero delay use the real event loop, and all other timers wait for virtual time.
 import type { Timer } from '../../src/interfaces/index.ts';
 import { VirtualClock } from './sim/virtual-clock.ts';
 
 export class BusyClock extends VirtualClock {
   readonly #lookMs: number;
   #lookedMs = 0;
-  /** Turns of the event loop that others were given. */
+  /** How often the code under test has yielded to the event loop. */
   turns = 0;
 
-  /** @param lookMs what each look takes; 500 of the default make a piece of long work. */
+  /** @param msPerRead the time that each read adds. With the default, 500 reads use up one time slice. */
   constructor(lookMs = 0.01) {
     super();
     this.#lookMs = lookMs;

@@ -1,4 +1,4 @@
-// An authority and what it signs, made for one test.
+// A throwaway certificate authority for tests.
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { makeCertificate } from '../../src/codec/index.ts';
 

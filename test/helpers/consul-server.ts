@@ -1,4 +1,4 @@
-/** A server of Consul 1.8.7 as its tags describe it. */
+/** Returns a Consul 1.8.7 server record, as it would be parsed from Serf tags. */
 import type { ConsulServer } from '../../src/gossip/index.ts';
 import { memberStatus } from '../../src/model/index.ts';
 

@@ -1,6 +1,6 @@
-// Ports of loopback for programs that tests start. Between the look at a port and the program's start somebody else may
-// take it: these lie above those that the kernel gives to outgoing connections and those that test files name, and suites
-// that run beside each other tell by a file which ones they have taken.
+// Allocates loopback ports for programs that tests start. Another process could take a port between the check and the
+// program's start. To prevent that, the range lies above the kernel's ephemeral ports and the fixed ports in test
+// files, and concurrent test suites claim each port with a lock file.
 import { createSocket } from 'node:dgram';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -38,27 +38,30 @@ function isAlive(pid) {
   }
 }
 
-/** Whether the port is this process's from now on, until it ends. */
+/** Tries to claim the port for the lifetime of this process. */
 function claim(port) {
   const path = join(claims, String(port));
-  // Whoever runs the tests next may be another user.
+  // The next test run may belong to another user.
   mkdirSync(claims, { recursive: true, mode: 0o777 });
   try {
     if (!isAlive(Number(readFileSync(path, 'utf8')))) rmSync(path, { force: true });
   } catch {
-    // Nobody has it.
+    // The port is unclaimed.
   }
   try {
     writeFileSync(path, String(process.pid), { flag: 'wx' });
   } catch (error) {
-    // A folder of somebody else: ports are looked at all the same.
+    // If the folder belongs to another user, continue without a claim. The port is still checked by binding it.
     return error.code !== 'EEXIST';
   }
   claimed.push(path);
   return true;
 }
 
-/** A port that is free in TCP and UDP, another one each time. @throws Error when all are taken */
+/**
+ * Returns a new port that is free for both TCP and UDP.
+ * @throws Error if all ports are taken.
+ */
 export async function freePort() {
   for (let tried = 0; tried < count; tried++) {
     const port = first + next;
@@ -68,7 +71,7 @@ export async function freePort() {
   throw new Error(`no port from ${first} to ${last} is free`);
 }
 
-/** So many free ports. */
+/** Returns the given number of free ports. */
 export async function freePorts(wanted) {
   const ports = [];
   while (ports.length < wanted) ports.push(await freePort());

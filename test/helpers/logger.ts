@@ -1,6 +1,6 @@
 import type { Logger, LogFields } from '../../src/interfaces/index.ts';
 
-/** A logger that says nothing. */
+/** A logger that discards everything. */
 export const silentLogger: Logger = {
   trace() {},
   debug() {},
@@ -10,7 +10,7 @@ export const silentLogger: Logger = {
   named: () => silentLogger,
 };
 
-/** A logger that remembers its lines as `LEVEL message key=value`. */
+/** A logger that records its lines as `LEVEL message key=value`. */
 export function recordingLogger(): { readonly logger: Logger; readonly lines: string[] } {
   const lines: string[] = [];
   const write =

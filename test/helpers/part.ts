@@ -1,4 +1,4 @@
-/** The text of a part of the program as the build writes it (deploy/build/build.mjs). */
+/** Wraps code as a lazily loaded chunk of the bundle, as deploy/build/build.mjs does. */
 export function partOf(code: string): string {
   return `(function(exports,require,module,__filename,__dirname,portolanLoadPart){${code}\n})`;
 }

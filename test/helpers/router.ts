@@ -1,4 +1,4 @@
-// A client agent's way to servers over the real network, as composition-root.ts puts it together.
+// Creates a client agent's RPC router on the real network, wired as in composition-root.ts.
 import type { Logger, Metrics } from '../../src/interfaces/index.ts';
 import { TcpNetwork } from '../../src/platform/net/tcp-network.ts';
 import { SystemClock } from '../../src/platform/system-clock.ts';

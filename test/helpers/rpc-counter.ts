@@ -1,7 +1,7 @@
 /**
- * Stands between a client agent and the servers' port and counts the calls by method, without changing a byte. It reads
- * what a client sends: the first byte of a connection, yamux frames (one call after the other in a stream), and of each
- * call its header, two msgpack values in all.
+ * A transparent proxy between a client agent and the servers that counts RPC calls by method. It parses what the client
+ * sends: the connection type byte, then yamux frames. Each stream carries sequential calls, and each call is two
+ * msgpack values, a header and a body.
  */
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { decodeMsgpack, MsgpackStream } from '../../src/codec/index.ts';
@@ -9,11 +9,11 @@ import { type Cluster, type Member, ports } from './agents/cluster.ts';
 
 const plainByte = 0x00;
 const yamuxByte = 0x04;
-/** Byte of a whole-connection exchange, by the name under which it is counted. */
+/** Connection types that count as one call, with the name under which they are counted. */
 const exchanges: Readonly<Record<number, string>> = { 0x05: 'snapshot' };
 const yamuxHeaderBytes = 12;
 const yamuxData = 0;
-/** Largest value that a client sends; a KV value is at most 512 KiB, a transaction a few of them (bytes). */
+/** The largest value that a client sends, in bytes. A KV value is at most 512 KiB, and a transaction holds several. */
 const valueBytesMax = 64 * 1024 * 1024;
 
 export class RpcCounter {
@@ -21,7 +21,7 @@ export class RpcCounter {
   readonly #servers: Server[] = [];
   readonly #sockets = new Set<Socket>();
 
-  /** Sends the calls of `client` to every server through this counter. To be used before the client starts. */
+  /** Routes the calls from `client` to all servers through this proxy. Call it before the client starts. */
   async watch(cluster: Cluster, client: Member): Promise<void> {
     for (const server of cluster.servers) {
       const port = await this.#listen(cluster.network.ownAddress, server);
@@ -80,7 +80,7 @@ class CallReader {
   readonly #onCall: (method: string) => void;
   #kind: number | undefined;
   #rest = Buffer.alloc(0);
-  /** Payload bytes of the present frame that are still to come, and whose they are. */
+  /** The remaining payload bytes of the current frame, and the reader of its stream. */
   #left = 0;
   #current: ValueReader | undefined;
   readonly #streams = new Map<number, ValueReader>();
@@ -122,7 +122,7 @@ class CallReader {
   }
 }
 
-/** Reads headers and bodies in turn. */
+/** Reads alternating headers and bodies. */
 class ValueReader {
   readonly #onCall: (method: string) => void;
   readonly #values = new MsgpackStream(valueBytesMax);

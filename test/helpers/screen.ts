@@ -1,11 +1,11 @@
-/** What a terminal shows of the bytes that a program sends: as much of one as programs here use. */
+/** A minimal terminal emulator that supports the escape sequences that Portolan's commands use. */
 export class Screen {
-  /** Whether the program has the other screen, on which nothing of before is lost. */
+  /** True while the alternate screen buffer is active. */
   isOther = false;
   isCursorShown = true;
-  /** What was put into the clipboard last. */
+  /** The last text that was copied to the clipboard. */
   clipboard = '';
-  /** Everything written on the first screen. */
+  /** Everything written to the main screen buffer. */
   first = '';
   #rows: string[][] = [];
   #row = 0;

@@ -6,7 +6,10 @@ const { env } = process;
 
 export const isSoak = env['PORTOLAN_SOAK'] === 'true';
 
-/** A whole number from the environment. @throws Error when it is none */
+/**
+ * Reads a non-negative integer from the environment.
+ * @throws Error if the value is invalid.
+ */
 export function countFrom(name: string, standard: number): number {
   const text = env[name];
   if (text === undefined || text === '') return standard;
@@ -15,13 +18,13 @@ export function countFrom(name: string, standard: number): number {
   return count;
 }
 
-/** The seed of a test that takes one. */
+/** Returns PORTOLAN_SEED, or the given default. */
 export const seedOr = (standard: number): number => countFrom('PORTOLAN_SEED', standard);
 
-/** Whether PORTOLAN_SEED names the only seed to be run. */
+/** True if PORTOLAN_SEED selects a single seed. */
 export const isOneSeed = (env['PORTOLAN_SEED'] ?? '') !== '';
 
-/** The seeds of a test that is repeated with many. */
+/** Returns the seeds for a test that runs once per seed. */
 export function seedsOf({ quick, soak }: { readonly quick: number; readonly soak: number }): readonly number[] {
   if (isOneSeed) return [seedOr(0)];
   const count = countFrom('PORTOLAN_SEEDS', isSoak ? soak : quick);

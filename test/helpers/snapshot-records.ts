@@ -1,4 +1,4 @@
-/** What a server has applied, told so that two servers can be compared: its snapshot, decoded, in one order. */
+/** Decodes a server's snapshot into sorted text records, so that the states of two servers can be compared. */
 import { gunzipSync } from 'node:zlib';
 import { decodeMsgpack, MsgpackStream, type MsgpackValue, TarReader } from '../../src/codec/index.ts';
 import { ports, type Member } from './agents/cluster.ts';
@@ -25,19 +25,22 @@ export function recordsOfArchive(archive: Uint8Array): readonly string[] {
   return records.toSorted();
 }
 
-/** What a server itself has applied. */
+/** Returns the records of a server's own state, which may lag behind the leader's. */
 export async function recordsOfServer(server: Member): Promise<readonly string[]> {
   return recordsOfArchive(await saveSnapshot(server, '?stale'));
 }
 
-/** The archive as the API hands it out. @param query `?stale` for the server's own state */
+/**
+ * Downloads a snapshot archive.
+ * @param query `?stale` selects the server's own state.
+ */
 export async function saveSnapshot(server: Member, query = ''): Promise<Buffer> {
   const response = await fetch(`http://${server.address}:${ports.http}/v1/snapshot${query}`);
   if (response.status !== 200) throw new Error(`${server.name}: snapshot: ${response.status} ${await response.text()}`);
   return Buffer.from(await response.arrayBuffer());
 }
 
-/** JSON with sorted names, and bytes as text. */
+/** Formats a value as JSON with sorted keys, and with bytes as text. */
 function tell(value: MsgpackValue): string {
   return JSON.stringify(value, (_, inner: unknown) => {
     if (inner instanceof Uint8Array) return Buffer.from(inner).toString('latin1');

@@ -1,6 +1,7 @@
 /**
- * Two ends of a stream in memory. Bytes cross when somebody calls `step` (or at once with `immediate`), in pieces of a
- * size that the test picks; a paused end takes none, so its peer's queue fills. When both halves have ended it closes.
+ * An in-memory stream pair. Bytes move only when the test calls `step` or `settle`, in chunks of a size that the test
+ * chooses. A paused end accepts nothing, so the other end's queue fills. The stream closes when both directions have
+ * ended.
  */
 import type { Endpoint, Stream, StreamEvents } from '../../src/interfaces/index.ts';
 
@@ -64,7 +65,10 @@ export class MemoryStream implements Stream {
     this.#deliverClose();
   }
 
-  /** Lets the peer have what is queued, in pieces of `pieceBytes`. @returns whether anything moved. */
+  /**
+   * Delivers one queued chunk of at most `chunkBytes`, or the end of the stream, to the other end.
+   * @returns true if anything was delivered.
+   */
   step(pieceBytes = Infinity): boolean {
     if (this.closed && !this.peer.closed) {
       this.peer.destroy(null);
@@ -106,7 +110,7 @@ export class MemoryStream implements Stream {
 export interface StreamPair {
   readonly a: MemoryStream;
   readonly b: MemoryStream;
-  /** Lets everything cross until nothing moves any more. */
+  /** Delivers data in both directions until nothing more can be delivered. */
   readonly settle: (pieceBytes?: number) => void;
 }
 
@@ -126,7 +130,7 @@ export function streamPair(): StreamPair {
   };
 }
 
-/** Collects what happens on a stream. */
+/** Records the events of a stream. */
 export class Recorder implements StreamEvents {
   readonly chunks: Uint8Array[] = [];
   ended = false;

@@ -1,4 +1,4 @@
-// Whether who knows certain roots believes a certificate.
+// Verifies a certificate chain against a set of roots.
 import { X509Certificate } from 'node:crypto';
 
 const begin = '-----BEGIN CERTIFICATE-----';
@@ -11,7 +11,7 @@ export function certificatesIn(pem: string): readonly X509Certificate[] {
     .map((text) => new X509Certificate(begin + text));
 }
 
-/** Follows the signatures from a leaf over the authorities sent with it to one of the roots, all of them valid then. */
+/** Returns true if the leaf chains through the included intermediates to a root, and all are valid at `atMs`. */
 export function isTrusted(chain: string, roots: readonly string[], atMs: number): boolean {
   const [leaf, ...sent] = certificatesIn(chain);
   const known = roots.flatMap(certificatesIn);

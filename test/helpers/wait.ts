@@ -1,7 +1,10 @@
-/** How often a condition in the real world is looked at (ms). */
+/** The polling interval in real time (ms). */
 const pollMs = 20;
 
-/** Waits until `condition` gives something other than undefined or false; throws `what` after `limitMs`. */
+/**
+ * Polls until `condition` returns a value other than undefined or false. After `limitMs` it throws an error that names
+ * `what`.
+ */
 export async function waitUntil<T>(
   what: string | (() => string),
   condition: () => T | undefined | false | Promise<T | undefined | false>,
@@ -12,7 +15,7 @@ export async function waitUntil<T>(
     const value = await condition();
     if (value !== undefined && value !== false) return value;
     if (performance.now() > end) {
-      throw new Error(`waited ${limitMs} ms in vain for ${typeof what === 'string' ? what : what()}`);
+      throw new Error(`timed out after ${limitMs} ms waiting for ${typeof what === 'string' ? what : what()}`);
     }
     await new Promise((resolve) => setTimeout(resolve, pollMs));
   }

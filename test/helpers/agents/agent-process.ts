@@ -1,4 +1,4 @@
-/** A real agent, `dist/portolan.js`, in a process of its own, for tests that look at it from outside. */
+/** Runs the built agent, `dist/portolan.js`, in a child process for black-box tests. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -11,23 +11,23 @@ import { freePorts } from '../free-ports.mjs';
 import { waitUntil } from '../wait.ts';
 import { bundle } from './bundle.ts';
 
-/** Longest start of an agent on a loaded machine (ms). */
+/** The start-up timeout, which allows for a busy machine (ms). */
 const startLimitMs = 20_000;
-/** Longest orderly end (ms). */
+/** The timeout of a graceful shutdown (ms). */
 const stopLimitMs = 20_000;
-/** One DNS answer over loopback (ms). */
+/** The timeout of one DNS query over loopback (ms). */
 const dnsLimitMs = 2_000;
 
 export interface AgentProcessOptions {
-  /** Ports of its own for each agent of a test run. */
+  /** Each agent of a test run needs its own ports. */
   readonly ports: { readonly http: number; readonly dns: number };
-  /** Address on which the agent serves and the test asks. */
+  /** The address that the agent serves on. */
   readonly address?: string;
   /** Network namespace file, "" for the machine's own. */
   readonly netns?: string;
   readonly env?: Readonly<Record<string, string>>;
   readonly args?: readonly string[];
-  /** Another program that understands the same command line; our own when not given. */
+  /** Another program that accepts the same command line. The default is Portolan. */
   readonly program?: string;
 }
 
@@ -36,7 +36,7 @@ export class AgentProcess {
   readonly #directory = mkdtempSync(join(tmpdir(), 'portolan-agent-'));
   #child: ChildProcess | undefined;
   #log = '';
-  /** Of gossip and of servers' calls: the same at each start. */
+  /** The gossip and server RPC ports. They stay the same across restarts. */
   #innerPorts: readonly number[] | undefined;
 
   constructor(options: AgentProcessOptions) {
@@ -55,26 +55,26 @@ export class AgentProcess {
     return this.#child?.pid ?? 0;
   }
 
-  /** Whether it ended by itself. */
+  /** True if the process is not running. */
   get exited(): boolean {
     return this.#child === undefined || this.#child.exitCode !== null || this.#child.signalCode !== null;
   }
 
-  /** Everything it wrote so far, over all starts. */
+  /** The output of all runs so far. */
   get log(): string {
     return this.#log;
   }
 
-  /** Where others join it, once it has been started. */
+  /** The port that other agents join. It is available after the first start. */
   get gossipPort(): number {
     return this.#innerPorts![0]!;
   }
 
-  /** Starts it and waits until it has elected itself. */
+  /** Starts the agent and waits until it reports a leader. */
   async start(): Promise<void> {
     await this.launch();
     await waitUntil(
-      () => `the agent to answer\n${this.#log}`,
+      () => `the agent to respond\n${this.#log}`,
       async () => {
         if (this.#child?.exitCode != null)
           throw new Error(`the agent ended with ${this.#child.exitCode}\n${this.#log}`);
@@ -85,7 +85,7 @@ export class AgentProcess {
     );
   }
 
-  /** Starts it and does not wait until it answers. */
+  /** Starts the agent without waiting for it to be ready. */
   async launch(): Promise<void> {
     const { ports, netns = '', env = {}, args = [], program } = this.#options;
     this.#innerPorts ??= await freePorts(2);
@@ -100,7 +100,7 @@ export class AgentProcess {
       '-grpc-port=-1',
       `-serf-lan-port=${serfLan}`,
       `-server-port=${server}`,
-      // Nobody joins them through the WAN.
+      // These agents never join a WAN pool.
       '-serf-wan-port=-1',
       `-client=${this.address === '127.0.0.1' ? '127.0.0.1' : '0.0.0.0'}`,
       `-data-dir=${this.dataDir}`,
@@ -113,17 +113,20 @@ export class AgentProcess {
     this.#child = child;
   }
 
-  /** Sends a signal; nothing is waited for. */
+  /** Sends a signal and returns immediately. */
   signal(signal: NodeJS.Signals): void {
     this.#child?.kill(signal);
   }
 
-  /** SIGKILL, and waits until it is gone. */
+  /** Sends SIGKILL and waits for the exit. */
   async kill(): Promise<void> {
     await this.end('SIGKILL');
   }
 
-  /** Sends a signal and waits for the end. @returns the exit code, null when a signal ended it. */
+  /**
+   * Sends a signal and waits for the exit.
+   * @returns the exit code, or null if a signal ended the process.
+   */
   async end(signal: NodeJS.Signals): Promise<number | null> {
     const child = this.#child;
     if (!child) return null;
@@ -137,7 +140,7 @@ export class AgentProcess {
     return child.exitCode;
   }
 
-  /** Ends it and removes what it kept. */
+  /** Kills the agent and deletes its files. */
   async close(): Promise<void> {
     await this.kill();
     rmSync(this.#directory, { recursive: true, force: true });
@@ -170,7 +173,7 @@ export class AgentProcess {
     });
   }
 
-  /** Asks its DNS over UDP; the records of the answer section. */
+  /** Sends a DNS query over UDP and returns the answer section. */
   async dns(name: string, type: RecordType): Promise<readonly Answer[]> {
     const socket = createSocket('udp4');
     try {

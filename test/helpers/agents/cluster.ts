@@ -1,6 +1,6 @@
 /**
- * Agents on the hosts of a network: real Consul and Portolan side by side, servers and clients, with the same words on
- * their command lines. A member can be killed, frozen and started again on its data; the test asks it over HTTP and DNS.
+ * Runs a mixed cluster of Consul and Portolan servers and clients on the hosts of a test network, all with the same
+ * command line. A test can kill, pause and restart each member, and query it over HTTP and DNS.
  */
 import { type ChildProcess, execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -15,18 +15,18 @@ import { copyProgram } from './copy-program.ts';
 import type { Host, Network } from './namespaces.ts';
 
 const root = resolve(import.meta.dirname, '../../..');
-/** The agent under test; PORTOLAN_BUNDLE names another build of it. */
+/** The agent under test. PORTOLAN_BUNDLE selects another build. */
 const bundle = process.env['PORTOLAN_BUNDLE'] ?? join(root, 'dist/portolan.js');
-/** Where logs of failed tests stay. */
+/** The folder that keeps the logs of failed tests. */
 const keptLogs = join(root, '.cache/cluster-logs');
 
 export const ports = { http: 8500, dns: 8600, server: 8300, serfLan: 8301, serfWan: 8302 } as const;
 
-/** Longest orderly end: leaving a cluster takes up to 15 s (ms). */
+/** The timeout of a graceful shutdown (ms). Leaving a cluster takes up to 15 s. */
 const stopLimitMs = 30_000;
-/** First leader of a new cluster, first join of a client (ms). */
+/** The timeout for a new cluster to elect a leader, or for a client to join (ms). */
 const formLimitMs = 60_000;
-/** An answer of an agent that is well (ms). */
+/** The default timeout of an HTTP request (ms). */
 const answerLimitMs = 15_000;
 const dnsLimitMs = 2_000;
 const commandLimitMs = 60_000;
@@ -38,18 +38,18 @@ export interface MemberOptions {
   readonly name: string;
   readonly kind: Kind;
   readonly server: boolean;
-  /** Settings on top of the cluster's. */
+  /** Settings that override the cluster's. */
   readonly config?: Readonly<Record<string, unknown>>;
   readonly env?: Readonly<Record<string, string>>;
-  /** A supervisor: starts it again this long after it has ended by itself (ms). Nobody does when not given. */
+  /** Restarts the member this long after it exits on its own, as a supervisor would (ms). The default is no restart. */
   readonly restartMs?: number;
-  /** Last part of its address; the next free one when not given. */
+  /** The last octet of the member's address. The default is the next free one. */
   readonly number?: number;
 }
 
 export interface ClusterOptions {
   readonly network: Network;
-  /** The real Consul. */
+  /** The path of the Consul binary. */
   readonly consul: string;
   /** Settings of every member. */
   readonly config?: Readonly<Record<string, unknown>>;
@@ -65,7 +65,7 @@ export interface HttpAnswer {
 
 export interface RequestOptions {
   readonly body?: string | Uint8Array | object;
-  /** Longest time until the answer is whole (ms). */
+  /** The timeout for the complete response (ms). */
   readonly timeoutMs?: number;
   readonly headers?: Readonly<Record<string, string>>;
 }
@@ -91,7 +91,7 @@ export class Member {
   readonly #restartMs: number | undefined;
   #child: ChildProcess | undefined;
 
-  /** @param shared settings that members of the cluster have in common, asked at each start */
+  /** @param shared returns the cluster-wide settings, and is called at each start. */
   constructor(
     host: Host,
     options: MemberOptions,
@@ -131,17 +131,17 @@ export class Member {
     return this.#child !== undefined && this.#child.exitCode === null && this.#child.signalCode === null;
   }
 
-  /** Whether it has ended by itself, and nobody starts it again. */
+  /** True if the process has exited on its own and will not be restarted. */
   get gaveUp(): boolean {
     return this.#child !== undefined && !this.running && this.#restartMs === undefined;
   }
 
-  /** Everything it wrote so far, over all starts. */
+  /** The output of all runs so far. */
   get log(): string {
     return existsSync(this.logFile) ? readFileSync(this.logFile, 'utf8') : '';
   }
 
-  /** The end of its log, for a failure's text. */
+  /** The end of the log, for failure messages. */
   get logTail(): string {
     return `${this.name}: …${this.log.slice(-3000)}`;
   }
@@ -151,15 +151,18 @@ export class Member {
     return Number(/^VmRSS:\s+(\d+) kB/m.exec(readFileSync(`/proc/${this.pid}/status`, 'utf8'))?.[1]) * 1024;
   }
 
-  /** How long it could have run but others had the processors, since its start (ms); 0 where the kernel does not say. */
+  /** The total time that the process has waited for a CPU (ms), or 0 if the kernel does not report it. */
   get starvedMs(): number {
     const file = `/proc/${this.pid}/schedstat`;
     return existsSync(file) ? Number(readFileSync(file, 'utf8').split(' ')[1]) / 1e6 : 0;
   }
 
-  /** Starts it and waits for nothing. @param config settings of this start and later ones, on top of its own */
+  /**
+   * Starts the member without waiting for it to be ready.
+   * @param config overrides the member's settings for this start and for automatic restarts.
+   */
   start(config: Readonly<Record<string, unknown>> = {}): void {
-    if (this.running) throw new Error(`${this.name} runs already`);
+    if (this.running) throw new Error(`${this.name} is already running`);
     const file = join(this.host.directory, 'config.json');
     writeFileSync(file, JSON.stringify({ ...this.#config(), ...config }, null, 2));
     const log = openSync(this.logFile, 'a');
@@ -174,23 +177,26 @@ export class Member {
     if (restartMs === undefined) return;
     child.once('exit', () => {
       setTimeout(() => {
-        // Unless the test itself has ended or started it.
+        // Do not restart if the test has stopped or restarted the member in the meantime.
         if (this.#child === child) this.start(config);
       }, restartMs);
     });
   }
 
-  /** SIGKILL, and waits until it is gone. */
+  /** Sends SIGKILL and waits for the exit. */
   async kill(): Promise<void> {
     await this.#end('SIGKILL');
   }
 
-  /** An orderly end. @returns the exit code, null when a signal ended it */
+  /**
+   * Shuts the member down gracefully.
+   * @returns the exit code, or null if a signal ended the process.
+   */
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<number | null> {
     return this.#end(signal);
   }
 
-  /** Freezes it, as a machine that stalls. */
+  /** Suspends the process to simulate a stalled machine. */
   pause(): void {
     this.#child?.kill('SIGSTOP');
   }
@@ -214,7 +220,10 @@ export class Member {
     return child.exitCode;
   }
 
-  /** One HTTP request. @throws on a connection that fails or takes too long; any status is an answer */
+  /**
+   * Sends one HTTP request, and resolves for any status.
+   * @throws if the connection fails or times out.
+   */
   request(method: string, path: string, options: RequestOptions = {}): Promise<HttpAnswer> {
     const { body, timeoutMs = answerLimitMs, headers = {} } = options;
     return new Promise((resolve, reject) => {
@@ -243,7 +252,10 @@ export class Member {
     });
   }
 
-  /** The JSON of a successful answer. @throws on any other status */
+  /**
+   * Returns the parsed JSON body.
+   * @throws if the status is not 200.
+   */
   async get<T>(path: string, options: RequestOptions = {}): Promise<T> {
     return this.#json<T>('GET', path, options);
   }
@@ -258,7 +270,7 @@ export class Member {
     return (text === '' ? undefined : JSON.parse(text)) as T;
   }
 
-  /** Asks its DNS over UDP; the records of the answer section. */
+  /** Sends a DNS query over UDP and returns the answer section. */
   async dns(name: string, type: RecordType): Promise<readonly Answer[]> {
     const socket = createSocket('udp4');
     try {
@@ -298,7 +310,7 @@ export class Cluster {
     this.#config = config;
     this.#serverConfig = serverConfig;
     this.#bundle = join(network.directory, 'portolan.js');
-    // A copy: somebody may build meanwhile.
+    // Use a copy, so that a concurrent build does not affect the test.
     if (existsSync(bundle)) copyProgram(bundle, this.#bundle);
   }
 
@@ -320,12 +332,12 @@ export class Cluster {
     return found;
   }
 
-  /** The words that start a program of this kind. */
+  /** Returns the command that starts a program of this kind. */
   command(kind: Kind): readonly string[] {
     return kind === 'consul' ? [this.#consul] : [process.execPath, this.#bundle];
   }
 
-  /** A new member on a new host; it is not started. */
+  /** Adds a member on a new host without starting it. */
   add(options: MemberOptions): Member {
     const host = this.network.addHost(options.name, options.number);
     const settings = (): Readonly<Record<string, unknown>> => ({
@@ -333,7 +345,7 @@ export class Cluster {
       disable_host_node_id: true,
       log_level: 'DEBUG',
       ports: { grpc: -1 },
-      // Elections within a second or two, as on a machine of its own.
+      // This makes elections finish within a second or two.
       performance: { raft_multiplier: 1 },
       retry_join: this.servers.filter((other) => other.host !== host).map(({ address }) => address),
       retry_interval: '1s',
@@ -345,21 +357,21 @@ export class Cluster {
     return member;
   }
 
-  /** Starts members and waits until all of `all` know a leader and list each other as alive. */
+  /** Starts the members and waits until each one reports a leader and lists the others as alive. */
   async startAll(all: readonly Member[] = this.members): Promise<void> {
     for (const member of all) if (!member.running) member.start();
     await this.formed(all);
   }
 
-  /** Waits until every one of `all` knows a leader and lists all of them as alive. */
+  /** Waits until each member of `all` reports a leader and lists all of them as alive. */
   async formed(all: readonly Member[] = this.members, limitMs = formLimitMs): Promise<void> {
     let missing = '';
     await waitUntil(
       () => `the cluster to form: ${missing}\n${all.map(({ logTail }) => logTail).join('\n')}`,
       async () => {
         for (const member of all) {
-          if (member.gaveUp) throw new Error(`${member.name} ended by itself\n${member.logTail}`);
-          missing = `${member.name} knows no leader`;
+          if (member.gaveUp) throw new Error(`${member.name} exited unexpectedly\n${member.logTail}`);
+          missing = `${member.name} reports no leader`;
           if ((await leaderOf(member)) === undefined) return false;
           const records = await member.get<MemberRecord[]>('/v1/agent/members').catch(() => []);
           const statuses = new Map(records.map(({ Name, Status }) => [Name, Status]));
@@ -373,7 +385,7 @@ export class Cluster {
     );
   }
 
-  /** The server that leads, by the word of most servers. */
+  /** Waits until a majority of the servers report the same leader, and returns it. */
   async leader(limitMs = formLimitMs): Promise<Member> {
     return waitUntil(
       () => `a leader\n${this.servers.map(({ logTail }) => logTail).join('\n')}`,
@@ -391,7 +403,7 @@ export class Cluster {
     );
   }
 
-  /** Runs a client command of `kind` on the host of `member`, pointed at it. */
+  /** Runs a CLI command of the given program against `member`, on that member's host. */
   cli(member: Member, kind: Kind, args: readonly string[], input = ''): Promise<CommandResult> {
     const words = [`--net=${member.host.netnsPath}`, ...this.command(kind), ...args];
     return new Promise((resolve) => {
@@ -408,13 +420,13 @@ export class Cluster {
           resolve({ code, stdout, stderr });
         },
       );
-      // Who reads nothing may have ended by now.
+      // A command that does not read stdin may already have exited.
       child.stdin?.on('error', () => undefined);
       child.stdin?.end(input);
     });
   }
 
-  /** Keeps the logs when the cluster closes: a test has failed. */
+  /** Keeps the logs when the cluster closes. Call it when a test has failed. */
   keepLogs(): void {
     this.#keepsLogs = true;
   }
@@ -434,7 +446,7 @@ export class Cluster {
   }
 }
 
-/** Address of the leader that a member names, without the port. */
+/** Returns the address of the leader that a member reports, without the port. */
 export async function leaderOf(member: Member): Promise<string | undefined> {
   const answer = await member.get<string>('/v1/status/leader', { timeoutMs: 1_000 }).catch(() => '');
   return answer === '' ? undefined : answer.slice(0, answer.lastIndexOf(':'));

@@ -63,6 +63,9 @@ export class ContainerHost {
     const name = `marker-${this.#markers++}`;
     await this.register(name, { name, ports: { 80: 9 }, labels: { SERVICE_ID: name } });
     this.engine.remove(name);
-    await waitUntil('the marker to go', async () => (await this.agent.get(`/v1/agent/service/${name}`)).status === 404);
+    await waitUntil(
+      'the marker to be deregistered',
+      async () => (await this.agent.get(`/v1/agent/service/${name}`)).status === 404,
+    );
   }
 }

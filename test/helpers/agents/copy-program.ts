@@ -1,11 +1,11 @@
 import { copyFileSync, cpSync, existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
-/** Copies the built program with the parts that it loads, so that it runs as it is while somebody builds another. */
+/** Copies the built program and its lazily loaded chunks, so that a concurrent build does not affect it. */
 export function copyProgram(from: string, to: string): void {
   copyFileSync(from, to);
   const parts = join(dirname(from), 'parts');
-  // Programs of former versions have none.
+  // Older builds have no chunks.
   if (!existsSync(parts)) return;
   cpSync(parts, join(dirname(to), 'parts'), { recursive: true, filter: (path) => !path.endsWith('.map') });
 }

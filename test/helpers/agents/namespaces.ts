@@ -1,30 +1,29 @@
 /**
- * A network of hosts on one machine: a switch (a bridge in a network namespace of its own) and one namespace a host,
- * plugged into it. There is no way out, and packets between hosts never leave these namespaces. The test itself has
- * one leg on the switch, as the last address of the network, so that it can ask every host over HTTP and DNS whatever
- * is cut between the hosts. Cables are cut by packet filter rules in the switch: whoever is cut off notices silence,
- * as with a real network.
+ * Builds an isolated network on one machine. Each host is a network namespace that is connected to a bridge (the
+ * switch) in a separate namespace, and packets never leave these namespaces. The test process has its own interface on
+ * the bridge with the last address, so it can reach every host over HTTP and DNS even during a partition. Partitions
+ * are packet filter rules on the bridge that drop packets silently, as a real network failure does.
  *
- * Names carry the test's process id. What a crashed run left behind (namespaces, processes in them, mounts) is removed
- * by the next one.
+ * All names contain the test's process ID. The next run removes the namespaces, processes and mounts that a crashed run
+ * left behind.
  */
 import { type ChildProcess, execFileSync, type SpawnOptions, spawn } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, rmSync, statfsSync, unlinkSync, writeFileSync } from 'node:fs';
 import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-/** Networks come from the range for tests between networks (RFC 2544 §C.2.2), which no machine here uses: 198.18.N.0/24. */
+/** Subnets are 198.18.N.0/24, from the benchmarking range (RFC 2544 §C.2.2), which real machines do not use. */
 const range = '198.18';
 const namePrefix = 'ptl';
 const networksMax = 254;
-/** Hosts have addresses from 1; the test itself has the last one. */
+/** Host addresses start at 1, and the test process has the last one. */
 const ownHost = 254;
 const filterTable = 'portolan';
 
-/** Networks of this process so far: part of the names. */
+/** The number of networks that this process has created. It makes their names unique. */
 let made = 0;
 
-/** Why networks cannot be made here, in one line; undefined when they can. */
+/** Returns a one-line reason why networks cannot be created here, or undefined if they can. */
 export function namespacesSkipReason(): string | undefined {
   if (process.getuid?.() !== 0) return 'network namespaces need root';
   for (const tool of ['ip', 'nft', 'nsenter']) {
@@ -52,7 +51,7 @@ export class Host {
   readonly directory: string;
   /** Name of its network namespace. */
   readonly netns: string;
-  /** Its socket on the switch. */
+  /** The name of the host's interface on the bridge. */
   readonly plug: string;
 
   constructor(name: string, address: string, directory: string, netns: string, plug: string) {
@@ -68,12 +67,16 @@ export class Host {
     return `/run/netns/${this.netns}`;
   }
 
-  /** Starts a program on this host; its process id is the program's own. */
+  /** Starts a program on this host. The child's process ID is that of the program itself. */
   spawn(command: readonly string[], options: SpawnOptions = {}): ChildProcess {
     return spawn('nsenter', [`--net=${this.netnsPath}`, ...command], options);
   }
 
-  /** Runs a program to its end. @returns what it wrote. @throws when it fails. */
+  /**
+   * Runs a program to completion.
+   * @returns its standard output.
+   * @throws if it fails.
+   */
   run(...command: readonly string[]): string {
     return execFileSync('nsenter', [`--net=${this.netnsPath}`, ...command], {
       stdio: ['ignore', 'pipe', 'pipe'],
@@ -81,7 +84,7 @@ export class Host {
     });
   }
 
-  /** Sends connections from here to `from` on to `to`: a proxy before somebody's port. */
+  /** Redirects this host's TCP connections to `from` so that they reach `to`, for example to insert a proxy. */
   redirect(from: { address: string; port: number }, to: { address: string; port: number }): void {
     filter(
       this.netns,
@@ -96,7 +99,7 @@ export class Host {
 }
 
 export class Network {
-  /** Address of the test itself. */
+  /** The address of the test process. */
   readonly ownAddress: string;
   /** Folder that is removed with the network. */
   readonly directory: string;
@@ -120,7 +123,7 @@ export class Network {
     run('ip', 'netns', 'add', this.#switch);
     run('ip', '-n', this.#switch, 'link', 'add', 'switch', 'type', 'bridge', 'forward_delay', '0');
     run('ip', '-n', this.#switch, 'link', 'set', 'switch', 'up');
-    // The leg of the test: its name in the machine's namespace must fit into 15 characters.
+    // Interface names are limited to 15 characters.
     const leg = `${namePrefix}${process.pid.toString(36)}x${made}`;
     run('ip', 'link', 'add', leg, 'type', 'veth', 'peer', 'name', 'test', 'netns', this.#switch);
     run('ip', '-n', this.#switch, 'link', 'set', 'test', 'master', 'switch', 'up');
@@ -132,7 +135,10 @@ export class Network {
     return [...this.#hosts.values()];
   }
 
-  /** A new host. @param number last part of its address, 1..253; the next free one when not given */
+  /**
+   * Adds a host.
+   * @param number the last octet of its address, from 1 to 253. The default is the next free one.
+   */
   addHost(name: string, number = this.#hosts.size + 1): Host {
     if (number < 1 || number >= ownHost) throw new Error(`a network has addresses 1..${ownHost - 1}, not ${number}`);
     const plug = `h${number}`;
@@ -140,7 +146,7 @@ export class Network {
     mkdirSync(host.directory, { recursive: true });
     run('ip', 'netns', 'add', host.netns);
     this.#hosts.set(name, host);
-    // The address of the link is usable at once, not only after two seconds of looking for another host that has it.
+    // Disable duplicate address detection, which would delay the IPv6 link-local address by two seconds.
     host.run('sh', '-c', 'echo 0 > /proc/sys/net/ipv6/conf/default/accept_dad');
     run('ip', '-n', host.netns, 'link', 'add', 'eth0', 'type', 'veth', 'peer', 'name', plug, 'netns', this.#switch);
     run('ip', '-n', this.#switch, 'link', 'set', plug, 'master', 'switch', 'up');
@@ -150,7 +156,7 @@ export class Network {
     return host;
   }
 
-  /** Cuts hosts of different sides from each other; each side stays whole. Replaces an earlier cut. */
+  /** Blocks traffic between hosts on different sides. It replaces any earlier partition. */
   partition(...sides: readonly (readonly Host[])[]): void {
     const rules = sides.flatMap((side, at) =>
       sides.filter((_, other) => other !== at).map((other) => `iifname ${plugs(side)} oifname ${plugs(other)} drop`),
@@ -167,18 +173,18 @@ export class Network {
     );
   }
 
-  /** Cuts one host from all others. */
+  /** Partitions one host from all others. */
   isolate(host: Host): void {
     const others = this.hosts.filter((other) => other !== host);
     this.partition([host], others);
   }
 
-  /** Mends every cable. */
+  /** Removes the partition. */
   heal(): void {
     filter(this.#switch, `table bridge ${filterTable}\ndelete table bridge ${filterTable}`);
   }
 
-  /** A disk of its own for `path`, which a test can fill. */
+  /** Mounts a small tmpfs at `path`, which a test can fill up. */
   mountDisk(path: string, megabytes: number): Disk {
     mkdirSync(path, { recursive: true });
     run('mount', '-t', 'tmpfs', '-o', `size=${megabytes}m`, this.#id, path);
@@ -186,7 +192,7 @@ export class Network {
     return new Disk(path);
   }
 
-  /** Ends every process that runs in the network, and removes all of it. */
+  /** Kills every process in the network and removes the network. */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
@@ -207,7 +213,7 @@ export class Disk {
     return join(this.#path, 'ballast');
   }
 
-  /** Leaves no byte free. */
+  /** Uses up all free space. */
   fill(): void {
     const { bavail, bsize } = statfsSync(this.#path);
     try {
@@ -250,7 +256,7 @@ function freeSubnet(): string {
   throw new Error(`every network of ${range}.0.0/16 is in use; is something left behind? (ip netns list)`);
 }
 
-/** Removes what processes that are gone have left behind. */
+/** Removes the networks of test processes that no longer exist. */
 function sweep(): void {
   const ids = new Set<string>();
   const names = [...listNetns(), ...readdirSync(tmpdir())];
@@ -271,7 +277,7 @@ function removeAll(id: string, directory: string): void {
       try {
         process.kill(Number(pid), 'SIGKILL');
       } catch {
-        // It has ended by itself.
+        // The process has already exited.
       }
     }
     run('ip', 'netns', 'del', netns);

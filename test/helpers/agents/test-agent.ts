@@ -111,7 +111,7 @@ export class TestAgent {
     this.#child = child;
   }
 
-  /** Starts the process and waits until it knows a leader. */
+  /** Starts the process and waits until it reports a leader. */
   async start(): Promise<void> {
     this.launch();
     await waitUntil(

@@ -18,14 +18,14 @@ import type {
   ServiceInspect,
 } from '../../../src/interfaces/index.ts';
 /**
- * A Docker engine in memory, for simulations: containers, networks, health, the event stream with its `since` replay
- * from a buffer of 256 events, and everything that goes wrong with a real one (daemon away, stream broken, slow or
- * failing answers, events lost by a live-restore restart). What it emits, and in which order, was
- * recorded from real engines. State changes come from the methods below `// What happens on the host`.
+ * An in-memory Docker engine for simulations. It models containers, networks, health checks and the event stream with
+ * its 256-event `since` replay. It can inject faults: daemon downtime, broken streams, slow or failing requests, and
+ * events lost in a live-restore restart. The events and their order were recorded from real engines. Tests change its
+ * state with the methods under `// Host actions`.
  */
 import { invariant } from '../../../src/lib/index.ts';
 
-/** Events an engine keeps for `since`, of all types together. */
+/** The size of the replay buffer for `since`, which all event types share. */
 export const replayBufferEvents = 256;
 
 export interface FakeContainerSpec {
@@ -34,26 +34,29 @@ export interface FakeContainerSpec {
   readonly image?: string;
   readonly env?: readonly string[];
   readonly labels?: Readonly<Record<string, string>>;
-  /** `80/tcp`; published ports are added. */
+  /** Exposed ports such as `80/tcp`. Published ports are exposed automatically. */
   readonly exposed?: readonly string[];
-  /** What is asked for, `{ '80/tcp': [{ HostPort: '8080' }] }`; an empty HostIp means both wildcards, as on Docker. */
+  /**
+   * The requested bindings, such as `{ '80/tcp': [{ HostPort: '8080' }] }`. As in Docker, an empty HostIp means both
+   * wildcard addresses.
+   */
   readonly published?: Readonly<Record<string, readonly PortBinding[]>>;
   /** `bridge` (default), `host`, `none`, `container:<id>`, or a network's name. */
   readonly networkMode?: string;
-  /** Further networks it is attached to. */
+  /** Additional networks that the container is attached to. */
   readonly networks?: readonly string[];
   readonly healthcheck?: { readonly Test: readonly string[]; readonly Interval?: number };
   readonly stopSignal?: string;
   readonly restartPolicy?: { readonly Name: string; readonly MaximumRetryCount?: number };
-  /** Removed at its end (`--rm`). */
+  /** Removes the container when it exits (`--rm`). */
   readonly autoRemove?: boolean;
 }
 
-/** What a command does in a container; the default ends at once with exit code 0 and no output. */
+/** The behaviour of a command in a container. By default it exits immediately with code 0 and no output. */
 export interface FakeExec {
   readonly exitCode?: number;
   readonly output?: string;
-  /** How long it runs, ms; beyond the timeout it is killed. */
+  /** How long the command runs, in ms. It is killed if it exceeds the timeout. */
   readonly durationMs?: number;
 }
 
@@ -77,7 +80,7 @@ interface Subscriber {
   readonly types: readonly string[];
   readonly events: readonly string[];
   deliver(event: EngineEvent): void;
-  /** Without an error the stream ends as if the engine closed it in good order. */
+  /** Ends the stream. Without an error, the stream closes normally. */
   end(error?: Error): void;
 }
 
@@ -98,15 +101,15 @@ export class FakeEngine implements DockerEngine {
   #nextId = 1;
   #nextAddress = 2;
   #lastNano = 0n;
-  /** Time a request takes, ms; with a `random`, between half and one and a half of it. */
+  /** The latency of a request, in ms. With a `random`, it varies between 0.5 and 1.5 times this value. */
   latencyMs: number;
-  /** Time an event takes to its subscriber, ms. */
+  /** The delivery latency of an event, in ms. */
   eventLatencyMs: number;
   /** Networks that are not plain bridges, by name. */
   readonly networks = new Map<string, Pick<NetworkInspect, 'Driver' | 'Internal'>>();
-  /** Services of swarm by id; undefined where the engine is no manager. */
+  /** Swarm services by ID, or undefined if the engine is not a swarm manager. */
   services: Map<string, ServiceInspect> | undefined;
-  /** What {@link exec} does. */
+  /** Decides the outcome of {@link exec}. */
   onExec: (containerId: string, options: ExecOptions) => FakeExec = () => ({});
 
   constructor(options: {
@@ -121,7 +124,7 @@ export class FakeEngine implements DockerEngine {
     this.eventLatencyMs = options.eventLatencyMs ?? 0;
   }
 
-  // The port
+  // The DockerEngine interface
 
   version(signal?: AbortSignal): Promise<EngineVersion> {
     return this.#request('version', signal, () => ({ Version: '28.2.2', ApiVersion: '1.50', MinAPIVersion: '1.24' }));
@@ -233,7 +236,7 @@ export class FakeEngine implements DockerEngine {
     };
   }
 
-  // What happens on the host
+  // Host actions
 
   /** `docker create`; returns the container's id. */
   create(spec: FakeContainerSpec): string {
@@ -261,7 +264,7 @@ export class FakeEngine implements DockerEngine {
 
   start(id: string): void {
     const container = this.#find(id);
-    invariant(!isUp(container), `container ${container.name} runs already`);
+    invariant(!isUp(container), `container ${container.name} is already running`);
     for (const network of container.networks.keys()) {
       container.networks.set(network, network === 'host' || network === 'none' ? '' : this.#address());
       this.#emitNetwork(network, 'connect', container);
@@ -283,15 +286,15 @@ export class FakeEngine implements DockerEngine {
     return id;
   }
 
-  /** A signal is sent; whether the process ends from it is for {@link die}. */
+  /** Emits the kill event for a signal. Call {@link die} if the process should exit. */
   kill(id: string, signal = 9): void {
     this.#emitContainer(this.#find(id), 'kill', { signal: String(signal) });
   }
 
-  /** The process ends by itself, or after a signal. */
+  /** Makes the container's process exit. */
   die(id: string, exitCode = 0): void {
     const container = this.#find(id);
-    invariant(isUp(container), `container ${container.name} does not run`);
+    invariant(isUp(container), `container ${container.name} is not running`);
     container.status = 'exited';
     container.exitCode = exitCode;
     container.finishedAt = this.#now();
@@ -320,7 +323,7 @@ export class FakeEngine implements DockerEngine {
     this.#emitContainer(container, 'restart');
   }
 
-  /** The process ended and the restart policy waits to start it again; then call {@link start}. */
+  /** Makes the process exit and wait for its restart policy. Call {@link startAgain} to complete the restart. */
   dieRestarting(id: string, exitCode = 1): void {
     const container = this.#find(id);
     this.die(id, exitCode);
@@ -328,7 +331,7 @@ export class FakeEngine implements DockerEngine {
     container.restartCount++;
   }
 
-  /** The policy's wait of {@link dieRestarting} is over. */
+  /** Completes the restart that {@link dieRestarting} began. */
   startAgain(id: string): void {
     const container = this.#find(id);
     invariant(container.status === 'restarting', `container ${container.name} does not wait for its restart`);
@@ -345,9 +348,9 @@ export class FakeEngine implements DockerEngine {
 
   pause(id: string): void {
     const container = this.#find(id);
-    invariant(container.status === 'running', `container ${container.name} does not run`);
+    invariant(container.status === 'running', `container ${container.name} is not running`);
     container.status = 'paused';
-    // The engine says so in inspect, without an event.
+    // Docker reports a paused container as unhealthy in inspect, but emits no health event.
     if (container.health !== undefined) container.health = { ...container.health, Status: 'unhealthy' };
     this.#emitContainer(container, 'pause');
   }
@@ -366,7 +369,7 @@ export class FakeEngine implements DockerEngine {
     this.#emitContainer(container, 'rename', { oldName });
   }
 
-  /** `docker rm -f`, also at the end of `--rm`. */
+  /** `docker rm -f`. It also runs when a container with `--rm` exits. */
   remove(id: string): void {
     const container = this.#find(id);
     if (isUp(container)) {
@@ -391,7 +394,7 @@ export class FakeEngine implements DockerEngine {
     this.#emitNetwork(network, 'disconnect', container);
   }
 
-  /** A probe of the HEALTHCHECK ended; an event is emitted when the status changed. */
+  /** Completes a HEALTHCHECK probe, and emits an event if the status changed. */
   setHealth(id: string, status: 'starting' | 'healthy' | 'unhealthy', output = ''): void {
     const container = this.#find(id);
     const before = container.health?.Status;
@@ -407,7 +410,7 @@ export class FakeEngine implements DockerEngine {
     if (before !== status && status !== 'starting') this.#emitContainer(container, `health_status: ${status}`);
   }
 
-  /** As many in-container commands as `count`, three events each: they push others out of the replay buffer. */
+  /** Emits the three events of each of `count` exec commands, to push other events out of the replay buffer. */
   execNoise(id: string, count: number): void {
     const container = this.#find(id);
     for (let i = 0; i < count; i++) {
@@ -416,30 +419,30 @@ export class FakeEngine implements DockerEngine {
     }
   }
 
-  // What goes wrong
+  // Fault injection
 
-  /** The next request of this kind fails with `error` (default: the engine answers 500). */
+  /** Makes the next request of this kind fail with `error`, by default an HTTP 500. */
   failNext(request: FakeRequest, error: Error = new EngineError('simulated failure', 500)): void {
     this.#failures.set(request, [...(this.#failures.get(request) ?? []), error]);
   }
 
-  /** Event streams break; the engine goes on. */
+  /** Fails all event streams while the engine keeps running. */
   breakStreams(): void {
     for (const subscriber of this.#subscribers) subscriber.end(new EngineError('unexpected EOF', undefined));
   }
 
-  /** Event streams end in good order, as through a proxy with a time limit. */
+  /** Closes all event streams normally, as a proxy with a timeout would. */
   endStreams(): void {
     for (const subscriber of this.#subscribers) subscriber.end();
   }
 
-  /** The daemon is away: streams break, requests fail. Containers go on running, and may die unseen. */
+  /** Stops the daemon, so that streams break and requests fail. Containers keep running and may exit unobserved. */
   down(): void {
     this.#up = false;
     this.breakStreams();
   }
 
-  /** It is back; a new daemon process (`newProcess`, default) remembers no event. */
+  /** Starts the daemon again. Unless `newProcess` is false, the replay buffer is cleared. */
   up(options: { readonly newProcess?: boolean } = {}): void {
     if (options.newProcess !== false) this.#buffer = [];
     this.#up = true;
@@ -456,9 +459,9 @@ export class FakeEngine implements DockerEngine {
     for (const subscriber of subscribers) this.#subscribers.add(subscriber);
   }
 
-  // What a test asks
+  // Inspection for tests
 
-  /** Ids of containers that run, are paused or restart: the truth a registrator must arrive at. */
+  /** The IDs of running, paused and restarting containers, which a registrator must converge to. */
   get runningIds(): readonly string[] {
     return [...this.#containers.values()].filter(isUp).map(({ id }) => id);
   }
@@ -472,7 +475,7 @@ export class FakeEngine implements DockerEngine {
     return this.#requests.get(request) ?? 0;
   }
 
-  /** What inspect answers now, without latency or failure. */
+  /** Returns the current inspect document, without latency or injected failures. */
   inspectNow(id: string): ContainerInspect {
     return this.#inspect(this.#find(id));
   }
@@ -481,7 +484,7 @@ export class FakeEngine implements DockerEngine {
     this.#requests.set(kind, this.requestCount(kind) + 1);
     signal?.throwIfAborted();
     const latencyMs = this.latencyMs * (this.#random === undefined ? 1 : 0.5 + this.#random.next());
-    // The answer is made half-way: it may be out of date when it arrives.
+    // The response is computed halfway through the latency, so it may be stale when it arrives.
     if (latencyMs > 0) await sleep(this.#clock, latencyMs / 2, signal);
     this.#refuseWhenDown();
     const failure = this.#failures.get(kind)?.shift();
@@ -496,7 +499,7 @@ export class FakeEngine implements DockerEngine {
     if (!this.#up) throw new EngineError(`connect ECONNREFUSED ${this.endpoint}`, undefined);
   }
 
-  /** By id, a unique beginning of it, or name. */
+  /** Finds a container by ID, ID prefix or name. */
   #find(reference: string): FakeContainer {
     const exact = this.#containers.get(reference);
     if (exact !== undefined) return exact;
@@ -624,7 +627,7 @@ function initialNetworks(spec: FakeContainerSpec): Set<string> {
   return new Set([...first, ...(spec.networks ?? [])]);
 }
 
-/** A wildcard publish is in effect on both families, as two entries. */
+/** Docker reports a wildcard binding as two entries, one for each address family. */
 function effectiveBindings(binding: PortBinding): PortBinding[] {
   const HostPort = binding.HostPort ?? '';
   if (binding.HostIp) return [{ HostIp: binding.HostIp, HostPort }];
@@ -642,14 +645,14 @@ function matches(filter: Pick<Subscriber, 'types' | 'events'>, event: EngineEven
   );
 }
 
-/** Unix seconds, with up to nine digits of nanoseconds; the API answers 500 to anything else. */
+/** Parses Unix seconds with up to nine fractional digits. The Docker API responds with 500 to anything else. */
 function parseSince(text: string): bigint {
   const match = /^(\d+)(?:\.(\d{1,9}))?$/.exec(text);
   if (match === null) throw new EngineError(`strconv.ParseInt: parsing ${JSON.stringify(text)}: invalid syntax`, 500);
   return BigInt(match[1]!) * 1_000_000_000n + BigInt((match[2] ?? '0').padEnd(9, '0'));
 }
 
-/** A stable made-up id: the name's bytes in hex, cut and filled to 64 digits. */
+/** Returns a stable fake ID: the name in hex, truncated or padded to 64 digits. */
 function imageIdOf(image: string): string {
   return `sha256:${Buffer.from(image).toString('hex').slice(0, 64).padEnd(64, '0')}`;
 }

@@ -1,18 +1,18 @@
 /**
- * A disk that keeps only what was synced. A crash leaves of everything else what a real one may: all, nothing, a part,
- * or some sectors of a write and not others; names made or removed without a sync of their directory come or go. Waits
- * take virtual time, so a crash can fall between any two steps.
+ * A simulated disk that guarantees only synced data. After a crash, any subset of the sectors of unsynced writes may
+ * survive, and unsynced directory changes may be lost. Writes and syncs take virtual time, so a crash can happen
+ * between any two steps.
  */
 import type { Clock, Disk, DiskFile } from '../../../src/interfaces/index.ts';
 import { sleep } from '../../../src/interfaces/index.ts';
 import type { SeededRandom } from './seeded-random.ts';
 
-/** What a disk writes in one piece. */
+/** The unit that a disk writes atomically. */
 const sectorBytes = 512;
 
 interface Change {
   readonly position: number;
-  /** undefined cuts the file at `position`. */
+  /** undefined truncates the file at `position`. */
   readonly bytes: Uint8Array | undefined;
 }
 
@@ -42,7 +42,7 @@ type NameChange =
 export interface FaultyDiskOptions {
   readonly clock: Clock;
   readonly random: SeededRandom;
-  /** Longest time a write or a sync takes, ms; 0 for none at all. */
+  /** The maximum latency of a write or sync, in ms. 0 disables the latency. */
   readonly latencyMs?: number;
 }
 
@@ -61,7 +61,7 @@ export class FaultyDisk {
     this.#latencyMs = options.latencyMs ?? 0;
   }
 
-  /** The disk as one process sees it. After a crash its operations never end, like the process they belong to. */
+  /** Returns the disk for one process. After a crash its operations never settle, because that process is dead. */
   mount(): Disk {
     const mount = ++this.#mounts;
     const turn = async (slow: boolean): Promise<void> => {
@@ -100,14 +100,14 @@ export class FaultyDisk {
       },
       syncDirectory: async () => {
         await turn(true);
-        // One journal for all directories, as file systems have it.
+        // All directories share one journal, as in real file systems.
         for (const change of this.#pendingNames) applyName(this.#durableNames, change);
         this.#pendingNames = [];
       },
     };
   }
 
-  /** The power fails. What is mounted is dead; mount again. */
+  /** Simulates a power failure. Existing mounts stop working, so the caller must mount the disk again. */
   crash(): void {
     this.#mounts++;
     const kept = this.#random.integer(this.#pendingNames.length + 1);
@@ -142,7 +142,7 @@ export class FaultyDisk {
     this.#pendingNames.push(change);
   }
 
-  /** What a crash leaves of writes in progress: each sector of each, or not. */
+  /** Keeps a random subset of the sectors of all unsynced writes. */
   #tear(content: Content): void {
     const keep = this.#random.next();
     for (const change of content.pending) {
@@ -189,7 +189,7 @@ export class FaultyDisk {
   }
 }
 
-/** In place, unless the file grows. */
+/** Applies a change, in place unless the file grows. */
 function changed(bytes: Buffer, { position, bytes: written }: Change): Buffer {
   if (written === undefined) {
     return position <= bytes.length ? bytes.subarray(0, position) : Buffer.concat([bytes], position);

@@ -1,8 +1,8 @@
-/** The {@link AppendFile} in memory. What was not synced can be lost on purpose, as a crash of the machine does. */
+/** An in-memory {@link AppendFile} that can lose unsynced data, as in a machine crash. */
 import type { AppendFile } from '../../../src/interfaces/index.ts';
 
 export class MemoryAppendFile implements AppendFile {
-  /** What a process sees that opens the file now. */
+  /** The current content, including unsynced data. */
   text: string;
   #synced: string;
 
@@ -32,7 +32,7 @@ export class MemoryAppendFile implements AppendFile {
     this.#synced = this.text;
   }
 
-  /** The machine goes down: only what was synced is still there. */
+  /** Simulates a machine crash, which discards unsynced data. */
   crash(): void {
     this.text = this.#synced;
   }

@@ -11,29 +11,29 @@ import type {
   Timer,
 } from '../../../src/interfaces/index.ts';
 /**
- * A network in memory on virtual time: packets and streams between hosts, with loss, delay, doubles, reordering,
- * partitions, hosts that stall, crash, or whose clock runs fast. Everything that is chance comes from one seed, so a
- * run is a function of it.
+ * An in-memory network on virtual time that carries packets and streams between hosts. It simulates loss, delay,
+ * duplication, reordering, partitions, stalled and crashed hosts, and clock drift. All randomness comes from one seed,
+ * so runs are reproducible.
  */
 import { invariant } from '../../../src/lib/index.ts';
 
-/** How packets fare between two hosts. */
+/** The quality of the link between two hosts. */
 export interface LinkConditions {
-  /** Share of packets that get lost, 0 to 1. Streams do not lose, they take longer. */
+  /** The fraction of packets that are lost, from 0 to 1. Streams are delayed instead. */
   readonly loss: number;
-  /** Share of packets that arrive twice. */
+  /** The fraction of packets that arrive twice. */
   readonly duplicates: number;
-  /** Share of packets that are overtaken by later ones. */
+  /** The fraction of packets that arrive after later ones. */
   readonly reordered: number;
-  /** Each packet takes a time between these, ms. */
+  /** The range of the delay of each packet, in ms. */
   readonly delayMinMs: number;
   readonly delayMaxMs: number;
 }
 
-/** A quiet local network. */
+/** A local network without faults. */
 export const calmLink: LinkConditions = { loss: 0, duplicates: 0, reordered: 0, delayMinMs: 0.1, delayMaxMs: 1 };
 
-/** What went over a link, or out of a host. */
+/** Traffic counters of a link or a sending host. */
 export interface Traffic {
   packets: number;
   packetBytes: number;
@@ -44,31 +44,31 @@ export interface Traffic {
 
 /** Largest UDP payload, bytes. */
 const packetBytesMax = 65_507;
-/** How much later a packet comes that was overtaken, as a multiple of the longest delay. */
+/** The extra delay of a reordered packet, as a multiple of the maximum delay. */
 const reorderedDelay = 4;
-/** Bytes on their way on one stream, each direction; beyond it the sender's queue grows. */
+/** The maximum bytes in flight in each direction of a stream. Further bytes wait in the sender's queue. */
 const windowBytes = 256 * 1024;
-/** Above so many queued bytes a writer is told to wait. */
+/** Above this many queued bytes, `write` signals backpressure. */
 const queueBytesHigh = 64 * 1024;
-/** A stream tries again after this long when nothing gets through, ms. */
+/** The retransmission interval of a stream, in ms. */
 const retryMs = 200;
-/** A host that stalls keeps this many packets, as a socket buffer does; later ones are lost. */
+/** A stalled host buffers this many packets, like a socket buffer, and drops later ones. */
 const stalledPacketsMax = 4_096;
 const firstFreePort = 32_768;
 
 export class SimNetwork {
   readonly clock: Clock;
   readonly random: Random;
-  /** Conditions of every link without its own. */
+  /** The default conditions of all links. */
   conditions: LinkConditions;
   readonly #hosts = new Map<string, SimHost>();
   readonly #links = new Map<string, LinkConditions>();
-  /** Group of each host while the network is split; hosts of different groups do not reach each other. */
+  /** The group of each host during a partition. Hosts in different groups cannot reach each other. */
   #groups: Map<string, number> | undefined;
   readonly #blocked = new Set<string>();
   readonly #linkTraffic: Map<string, Traffic> | undefined;
 
-  /** @param options.countLinks keeps a count for each pair of hosts, which costs memory in large pools. */
+  /** @param options.countLinks counts traffic for each pair of hosts, which uses a lot of memory in large pools. */
   constructor(options: {
     readonly clock: Clock;
     readonly random: Random;
@@ -81,7 +81,10 @@ export class SimNetwork {
     this.#linkTraffic = options.countLinks === true ? new Map() : undefined;
   }
 
-  /** The host at an address; made when it is new. @param clockRate 1.01 runs one percent fast. */
+  /**
+   * Returns the host at an address, and creates it if needed.
+   * @param clockRate the speed of its clock; 1.01 is one percent fast.
+   */
   host(address: string, clockRate = 1): SimHost {
     const known = this.#hosts.get(address);
     if (known !== undefined) return known;
@@ -95,12 +98,12 @@ export class SimNetwork {
     this.#links.set(linkKey(from, to), conditions);
   }
 
-  /** Lets nothing through from one host to another, in that direction only. */
+  /** Drops all traffic from one host to another, in that direction only. */
   block(from: string, to: string): void {
     this.#blocked.add(linkKey(from, to));
   }
 
-  /** Splits the network: hosts reach those of their own group only. Hosts in no group form one of their own. */
+  /** Partitions the network, so that hosts reach only their own group. All unlisted hosts form one more group. */
   partition(groups: readonly (readonly string[])[]): void {
     this.#groups = new Map(groups.flatMap((addresses, group) => addresses.map((address) => [address, group] as const)));
   }
@@ -111,12 +114,12 @@ export class SimNetwork {
     this.#blocked.clear();
   }
 
-  /** What went from one host to another; undefined when nothing did, or links are not counted. */
+  /** Returns the traffic from one host to another, or undefined if there was none or links are not counted. */
   linkTraffic(from: string, to: string): Readonly<Traffic> | undefined {
     return this.#linkTraffic?.get(linkKey(from, to));
   }
 
-  // What hosts need
+  // Methods for SimHost and SimStream
 
   reaches(from: string, to: string): boolean {
     if (this.#groups !== undefined && this.#groups.get(from) !== this.#groups.get(to)) return false;
@@ -152,15 +155,15 @@ export class SimHost {
   readonly clock: Clock;
   readonly datagrams: DatagramNetwork;
   readonly streams: StreamNetwork;
-  /** What it sent. */
+  /** The traffic that this host has sent. */
   readonly traffic: Traffic = noTraffic();
   readonly #network: SimNetwork;
   readonly #packetSockets = new Map<number, (packet: Uint8Array, from: Endpoint) => void>();
   readonly #listeners = new Map<number, (stream: Stream) => void>();
   readonly #connections = new Set<SimStream>();
-  /** What waits while the host stalls: timers first, then what came in, as an event loop does it. */
+  /** The callbacks that are deferred during a stall. Timers run first and I/O second, as in an event loop. */
   #stalled: { readonly timers: (() => void)[]; readonly packets: (() => void)[] } | undefined;
-  /** Grows with every crash; what belongs to a former life does nothing any more. */
+  /** Increases on every crash. Timers and sockets from an earlier generation are ignored. */
   #life = 0;
   #nextPort = firstFreePort;
 
@@ -190,7 +193,7 @@ export class SimHost {
     for (const run of [...(stalled?.timers ?? []), ...(stalled?.packets ?? [])]) run();
   }
 
-  /** Ends the process without a word: sockets close, timers never fire. The address may be used again. */
+  /** Kills the process: its sockets close and its timers never fire. The address can be reused. */
   crash(): void {
     this.#life++;
     this.#stalled = undefined;
@@ -315,7 +318,7 @@ export class SimHost {
     });
   }
 
-  /** Runs now, or when the host has woken up; never after a crash. */
+  /** Runs the callback now, or when a stalled host resumes. A crash cancels it. */
   whenAwake(run: () => void): void {
     const life = this.#life;
     const guarded = (): void => {
@@ -373,18 +376,18 @@ class SimStream implements Stream {
   readonly #host: SimHost;
   peer!: SimStream;
   #events: StreamEvents | undefined;
-  /** Written, not on the wire yet. */
+  /** Data that has been written but not yet sent. */
   readonly #queue: Uint8Array[] = [];
   #queuedBytes = 0;
   #inFlightBytes = 0;
   #mustDrain = false;
   #isEnding = false;
   #isEndSent = false;
-  /** Arrived, not delivered yet. */
+  /** Data that has arrived but has not been delivered. */
   readonly #inbox: (Uint8Array | 'end')[] = [];
   #hasDeliveredEnd = false;
   #isPaused = false;
-  /** The last piece of ours arrives then: pieces do not overtake each other. */
+  /** The arrival time of the last segment sent, which keeps segments in order. */
   #lastArrivalMs = 0;
   #closed: { readonly error: Error | null } | undefined;
   #isCloseDelivered = false;
@@ -468,7 +471,7 @@ class SimStream implements Stream {
     }
   }
 
-  /** Something of ours reaches the peer, after what we sent before; it waits as long as there is no way. */
+  /** Delivers an event to the other end in order, and retries while that end is unreachable. */
   #send(arrive: () => void): void {
     const { clock } = this.#network;
     const from = this.local.address;
@@ -486,7 +489,7 @@ class SimStream implements Stream {
 
   #arrive(piece: Uint8Array | 'end'): void {
     if (this.#closed !== undefined) {
-      // Nobody reads here any more, which the writer learns, as with TCP, from the answer to what it wrote.
+      // This end is closed. As in TCP, the writer receives a reset in response to its data.
       if (piece !== 'end') this.#send(() => this.peer.#close(resetError()));
       return;
     }
@@ -535,7 +538,7 @@ class SimStream implements Stream {
     this.#soon(() => this.#deliver());
   }
 
-  /** Not inside the caller's step. */
+  /** Runs the callback asynchronously. */
   #soon(run: () => void): void {
     this.#network.clock.after(0, () => this.#host.whenAwake(run));
   }

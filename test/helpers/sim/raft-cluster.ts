@@ -1,14 +1,13 @@
 /**
- * A cluster of servers in one process on a virtual clock, with everything going wrong that a seed can think of:
- * crashes that lose unsynced data and tear writes, partitions, lost, doubled and reordered messages, clocks of
- * different speed, membership changes, snapshots and transfers at any moment. Meanwhile clients write and read, and
- * after every step of a server the promises of consensus are checked:
+ * Simulates a Raft cluster in one process on a virtual clock. A seed drives the faults: crashes that lose unsynced data
+ * and tear writes, partitions, lost, duplicated and reordered messages, clock drift, membership changes, snapshots and
+ * leadership transfers. Clients write and read throughout, and these invariants are checked:
  *
- *  - one leader a term;
- *  - every server applies the same entry at the same index, and logs that agree on an entry agree on all before it;
- *  - what was acknowledged is in the state for good, once;
- *  - a verified read sees all that was acknowledged before it;
- *  - when all is well again, all states are equal.
+ * - Each term has at most one leader.
+ * - All servers apply the same entry at the same index, and logs that match at an entry match at all earlier ones.
+ * - Every acknowledged command is applied exactly once and is never lost.
+ * - A verified read sees every command that was acknowledged before it.
+ * - After the faults end, all states converge.
  */
 import { type Clock, type Logger, sleep, type Timer } from '../../../src/interfaces/index.ts';
 import {
@@ -31,7 +30,7 @@ import { RaftNetwork } from './raft-network.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { VirtualClock } from './virtual-clock.ts';
 
-/** Short enough that many elections fit in a run, in proportion to the ways of messages. */
+/** The timeouts are scaled to the message delay, and are short enough for many elections in one run. */
 const timing: RaftOptions = {
   heartbeatTimeoutMs: 300,
   electionTimeoutMs: 300,
@@ -43,41 +42,43 @@ const timing: RaftOptions = {
   trailingLogs: 10,
 };
 
-/** One of these is chosen for a run: with few entries a message, logs are caught in between more often. */
+/** Each run picks one batch size. Small batches make partially replicated logs more likely. */
 const appendEntriesChoices = [1, 2, 8];
 
 const delayMs = 12;
 const requestTimeoutMs = 120;
 const diskLatencyMs = 6;
-/** Segments so small that a run has many. */
+/** Segments are small, so that each run creates many. */
 const segmentBytes = 2048;
 const cacheBytes = 2048;
 
-/** Clocks run up to so much faster or slower than true time. */
+/** The maximum clock drift, as a fraction of true time. */
 const driftMax = 0.1;
 
 const clients = 3;
 const clientPauseMs = 40;
 const clientPatienceMs = 400;
 const faultPauseMs = 350;
-/** Time for a healed cluster to agree. */
+/** The timeout for a healed cluster to converge. */
 const settleMs = 15_000;
 
-/** Share of new leaders that die within so many ms. */
+/** The fraction of new leaders that crash within `earlyCrashMs`. */
 const earlyDeathRate = 0.2;
 const earlyDeathMs = 80;
 
-/** Share of new leaders that nobody hears for up to so many ms from the start: what they store stays with them. */
+/**
+ * The fraction of new leaders whose messages are dropped for up to `silenceMs`, so their entries are not replicated.
+ */
 const earlySilenceRate = 0.3;
 const silenceMs = 700;
 
-/** Share of leaders that die the moment they have applied an entry of an earlier leader. */
+/** The probability that a leader crashes right after it applies an entry from an earlier term. */
 const inheritedDeathRate = 0.5;
 
-/** Share of requests that come a second time, much later, as long as there are faults. */
+/** The fraction of requests that are delivered again much later, during the fault phase. */
 const doubleRate = 0.08;
 
-/** A promise of consensus was broken. */
+/** A Raft invariant was violated. */
 export class RaftViolation extends Error {
   constructor(seed: number, what: string) {
     super(`seed ${seed}: ${what}`);
@@ -87,18 +88,18 @@ export class RaftViolation extends Error {
 
 export interface RaftClusterOptions {
   readonly seed: number;
-  /** Servers there are; the first `members` of them found the cluster. */
+  /** The total number of servers. The first `members` of them bootstrap the cluster. */
   readonly servers?: number;
   readonly members?: number;
-  /** How long faults go on, virtual ms. */
+  /** The duration of the fault phase, in virtual ms. */
   readonly chaosMs?: number;
   readonly preVote?: boolean;
-  /** Servers that say an entry is on the disk when it is only on its way. */
+  /** Makes servers acknowledge entries before they are synced to disk. */
   readonly skipSync?: boolean;
   readonly rules?: SafetyRules;
 }
 
-/** What happened, so that a test can see that something did. */
+/** Event counts, so that a test can check that the run exercised each case. */
 export interface RaftClusterReport {
   acknowledged: number;
   reads: number;
@@ -119,7 +120,7 @@ interface Server {
   readonly id: string;
   readonly address: string;
   readonly disk: FaultyDisk;
-  /** Speed of its clock. */
+  /** The speed of the server's clock. */
   readonly rate: number;
   clock: ServerClock | undefined;
   node: RaftNode | undefined;
@@ -154,7 +155,7 @@ export class RaftCluster {
   readonly #appendEntriesMax: number;
   readonly #servers: Server[] = [];
   readonly #leaders = new Map<number, string>();
-  /** What was applied at each index, by whoever was first. */
+  /** The first entry that any server applied at each index. */
   readonly #committed = new Map<number, Committed>();
   readonly #acknowledged = new Map<number, string>();
   #acknowledgedMax = 0;
@@ -191,7 +192,7 @@ export class RaftCluster {
     }
   }
 
-  /** @throws RaftViolation with the seed when a promise was broken. */
+  /** @throws RaftViolation, which names the seed, if an invariant is violated. */
   async run(): Promise<RaftClusterReport> {
     const founders = this.#servers.slice(0, this.#options.members ?? 3);
     const configuration: Configuration = {
@@ -214,7 +215,7 @@ export class RaftCluster {
     void this.#faults();
   }
 
-  /** Time goes on until a promise is broken or `ms` are over. */
+  /** Advances time by `ms`, and throws as soon as an invariant is violated. */
   async #advance(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += clientPauseMs) {
       await this.#clock.advance(clientPauseMs);
@@ -281,7 +282,7 @@ export class RaftCluster {
     }
   }
 
-  /** The first moments of a leader are the dangerous ones. */
+  /** Injects faults right after an election, where bugs are most likely. */
   #troubleNewLeader(server: Server, clock: ServerClock): void {
     const dice = this.#random.next();
     if (dice < earlyDeathRate) {
@@ -292,7 +293,7 @@ export class RaftCluster {
     }
   }
 
-  /** What it sends arrives nowhere. */
+  /** Drops all messages that the server sends. */
   #silence(server: Server): void {
     for (const to of this.#servers) if (to !== server) this.#network.cut(server.address, to.address);
   }
@@ -346,7 +347,7 @@ export class RaftCluster {
 
   // --- clients ------------------------------------------------------------------------------------------------------
 
-  /** Resolves with undefined when it takes too long or fails: the client does not know what became of it. */
+  /** Resolves with undefined on a timeout or an error, where the outcome is unknown to the client. */
   async #patiently<T>(promise: Promise<T>): Promise<T | undefined> {
     return await Promise.race([
       promise.catch(() => undefined),
@@ -400,7 +401,7 @@ export class RaftCluster {
       const victim = this.#random.next() < 0.5 ? this.#leader() : this.#pick(this.#alive());
       if (victim !== undefined) this.#crashFor(victim, random.next() * 800);
     } else if (dice < 0.35) {
-      // The lights go out.
+      // Simulate a power failure of all servers.
       for (const server of this.#alive()) this.#crashFor(server, random.next() * 300);
     } else if (dice < 0.5) {
       this.#network.partition(new Map(this.#servers.map(({ address }) => [address, random.integer(2)])));
@@ -469,7 +470,7 @@ export class RaftCluster {
           ({ id, node }) =>
             `${id} ${node?.role} term ${node?.term} last ${node?.lastIndex} applied ${node?.appliedIndex}`,
         );
-        this.#violated(`the healed cluster does not come to rest: ${states.join(', ')}`);
+        this.#violated(`the healed cluster does not converge: ${states.join(', ')}`);
       }
       await this.#advance(200);
     }
@@ -478,7 +479,7 @@ export class RaftCluster {
     if (this.#violation !== undefined) throw this.#violation;
   }
 
-  /** Whether there is a leader, and every member has applied all it has. */
+  /** Returns true if there is a leader and every member has applied all of its entries. */
   async #agree(): Promise<boolean> {
     const leader = this.#leader()?.node;
     if (leader === undefined) return false;
@@ -515,7 +516,7 @@ export class RaftCluster {
     }
   }
 
-  /** Two logs that have an entry of the same index and term are the same up to it. */
+  /** Checks log matching: two logs with an entry of the same index and term are identical up to that entry. */
   async #compareLogs(): Promise<void> {
     const logs: { readonly id: string; readonly entries: ReadonlyMap<number, LogEntry> }[] = [];
     for (const { id, log } of this.#alive()) {
@@ -540,7 +541,7 @@ export class RaftCluster {
           if (other === undefined) continue;
           const same = other.Term === entry.Term && textOf(other) === textOf(entry) && other.Type === entry.Type;
           agreed ||= same;
-          if (agreed && !same) this.#violated(`the logs of ${a.id} and ${b.id} agree behind ${index}, but not at it`);
+          if (agreed && !same) this.#violated(`the logs of ${a.id} and ${b.id} match after ${index}, but not at it`);
           if (other.Term === entry.Term && !same) this.#violated(`entry ${index} differs in ${a.id} and ${b.id}`);
         }
       }
@@ -552,7 +553,7 @@ function textOf(entry: LogEntry): string {
   return entry.Type === logTypes.command ? Buffer.from(entry.Data ?? []).toString() : `type ${entry.Type}`;
 }
 
-/** The log, promising too early: the broken rule "skip fsync". */
+/** Wraps a log so that appends resolve before they are durable, which simulates a missing fsync. */
 function impatient(log: LogStore): LogStore {
   return {
     get firstIndex() {
@@ -570,7 +571,7 @@ function impatient(log: LogStore): LogStore {
   };
 }
 
-/** A clock that is fast or slow, and stops with its server. */
+/** A drifting clock whose timers stop when its server crashes. */
 class ServerClock implements Clock {
   dead = false;
   readonly #clock: Clock;

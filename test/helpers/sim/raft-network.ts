@@ -1,6 +1,6 @@
 /**
- * Requests between servers of a simulated cluster: late, lost, doubled, out of order, or cut off by a partition, as the
- * seed has it. Whole messages, because their bytes are tested elsewhere.
+ * Carries requests between simulated Raft servers, with seeded delays, loss, duplication, reordering and partitions.
+ * Messages are passed as objects, because their encoding is tested elsewhere.
  */
 import type { Clock } from '../../../src/interfaces/index.ts';
 import type { RaftAnswer, RaftRequest, RaftResponse, RaftTransport, SnapshotBody } from '../../../src/raft/index.ts';
@@ -8,28 +8,28 @@ import type { SeededRandom } from './seeded-random.ts';
 
 type Handler = (request: RaftRequest, body: SnapshotBody | undefined) => Promise<RaftAnswer>;
 
-/** A stray copy takes up to so many times as long: long enough to outlive the leader that sent it. */
+/** A duplicate is delayed by up to this factor, which is long enough to outlast the leader that sent it. */
 const straySlowness = 100;
 
 export interface RaftNetworkOptions {
   readonly clock: Clock;
   readonly random: SeededRandom;
-  /** Longest way of one message, ms. */
+  /** The maximum one-way delay, in ms. */
   readonly delayMs: number;
-  /** How long a caller waits for an answer, ms. */
+  /** The request timeout, in ms. */
   readonly timeoutMs: number;
 }
 
 export class RaftNetwork {
-  /** Share of messages that get lost, 0 to 1. */
+  /** The fraction of messages that are lost, from 0 to 1. */
   lossRate = 0;
-  /** Share of requests that arrive twice, the second time much later. */
+  /** The fraction of requests that are delivered again much later. */
   doubleRate = 0;
   readonly #options: RaftNetworkOptions;
   readonly #handlers = new Map<string, Handler>();
-  /** Servers of different groups cannot reach each other; one without a group is in group 0. */
+  /** Servers in different groups cannot reach each other. The default group is 0. */
   #groups = new Map<string, number>();
-  /** Pairs `from>to` that are cut in this direction only. */
+  /** Links, written as `from>to`, that are blocked in that direction only. */
   readonly #cut = new Set<string>();
 
   constructor(options: RaftNetworkOptions) {
@@ -50,7 +50,7 @@ export class RaftNetwork {
     this.lossRate = 0;
   }
 
-  /** The transport of the server at `address`; the one before it at this address is dead. */
+  /** Returns a transport for the server at `address`. It replaces any earlier transport at that address. */
   transport(address: string): RaftTransport {
     let mine: Handler | undefined;
     return {
@@ -65,7 +65,7 @@ export class RaftNetwork {
     };
   }
 
-  /** The server at `address` answers nothing any more. */
+  /** Makes the server at `address` stop responding. */
   drop(address: string): void {
     this.#handlers.delete(address);
   }
@@ -96,7 +96,7 @@ export class RaftNetwork {
     });
   }
 
-  /** One way of one message. */
+  /** Delivers one message after a random delay, unless it is lost. */
   #travel(from: string, to: string, slowness: number, arrive: () => void): void {
     const { clock, random, delayMs } = this.#options;
     const lost = random.next() < this.lossRate;

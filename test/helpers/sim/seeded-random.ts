@@ -1,10 +1,10 @@
 /**
- * Chance from a seed: sfc32, whose whole state is four 32-bit words. Two generators with the same seed give the same
- * values for ever, so a failing simulation is replayed by its seed.
+ * A seeded random number generator (sfc32, with four 32-bit words of state). The same seed always gives the same
+ * values, so a failing simulation can be replayed from its seed.
  */
 import type { Random } from '../../../src/interfaces/index.ts';
 
-/** Outputs thrown away at the start, so that close seeds do not begin alike. */
+/** The first outputs are discarded, so that similar seeds do not start with similar values. */
 const warmUpRounds = 15;
 
 export class SeededRandom implements Random {
@@ -48,7 +48,7 @@ export class SeededRandom implements Random {
     return Math.floor(this.next() * below);
   }
 
-  /** A generator of its own, so that one part's draws do not shift another's. */
+  /** Returns an independent generator, so that the draws of one component do not shift those of another. */
   fork(): SeededRandom {
     return new SeededRandom((this.#word() >>> 0) + (this.#word() & 0x1fffff) * 2 ** 32);
   }

@@ -1,12 +1,12 @@
 import type { Clock, Timer } from '../../../src/interfaces/index.ts';
 /**
- * Time that moves only when a test moves it. Timers fire in order of their due time, equal ones in the order they
- * were set, so a run is a function of its seed. Between two timers the promises that the first one settled must run
- * (a real event loop would have run them too); `advance` waits for that, `advanceSync` is for callback-only code.
+ * A clock that advances only when a test advances it. Timers fire in order of due time, and ties in order of creation,
+ * so runs are deterministic. `advance` drains promises between timers, as a real event loop does. `advanceSync` does
+ * not, and is for code that uses only callbacks.
  */
 import { Heap, invariant } from '../../../src/lib/index.ts';
 
-/** Promise turns granted after each timer: more than any chain of awaits in our code, and cheap. */
+/** The microtask rounds after each timer. This is cheap and exceeds the longest chain of awaits in the code. */
 const microtaskTurns = 64;
 
 /** 2020-09-13T12:26:40Z: easy to recognise in output. */
@@ -24,9 +24,9 @@ export class VirtualClock implements Clock {
   #pending = 0;
 
   /**
-   * @param options.wallStartMs wall time at the start.
-   * @param options.drain waits until promises have run; give `() => new Promise(setImmediate)` where real I/O takes
-   *   part. Default: a fixed number of promise turns.
+   * @param options.wallStartMs the initial wall time.
+   * @param options.drain waits for pending promises. Pass `() => new Promise(setImmediate)` if the test does real I/O.
+   * The default is a fixed number of microtask rounds.
    */
   constructor(options: { readonly wallStartMs?: number; readonly drain?: () => Promise<void> } = {}) {
     this.#wallOffsetMs = options.wallStartMs ?? wallStartMsDefault;
@@ -60,12 +60,12 @@ export class VirtualClock implements Clock {
     };
   }
 
-  /** Timers that wait; a test at its end can see that none was left behind. */
+  /** The number of pending timers, so that a test can check for leaks. */
   get pendingTimers(): number {
     return this.#pending;
   }
 
-  /** When the next timer is due (monotonic ms); undefined when none waits. */
+  /** The due time of the next timer in monotonic ms, or undefined if none is pending. */
   get nextDueMs(): number | undefined {
     this.#dropCancelled();
     return this.#timers.peek()?.key;
