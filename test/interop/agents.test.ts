@@ -1,5 +1,5 @@
-// Whole agents in pools with real Consul: who sees whom, how members come and how they end, events, keys and
-// coordinates, in one datacenter and between two.
+// Tests complete Portolan agents in gossip pools with Consul: membership, joining and leaving, events, keys and
+// coordinates, within one datacenter and between two.
 import { execFile } from 'node:child_process';
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -15,16 +15,16 @@ type Settings = Readonly<Record<string, unknown>>;
 
 const ports = { server: 24_150, http: 24_151, serfLan: 24_152, serfWan: 24_153, dns: 24_154 };
 const portolan = process.env['PORTOLAN_BUNDLE'] ?? resolve(import.meta.dirname, '../../dist/portolan.js');
-/** Longest change that a pool needs to agree on, on a loaded machine (ms). */
+/** The timeout for a pool to converge on a busy machine (ms). */
 const agreeLimitMs = 60_000;
-/** Longest test (ms). */
+/** The timeout of one test (ms). */
 const testLimitMs = 180_000;
 const commandLimitMs = 60_000;
 const statusNames = ['none', 'alive', 'leaving', 'left', 'failed'];
 const oldKey = 'pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=';
 const newKey = 'xO1d9dHBzeMVcPGgZVQvsd4a9HpnbFYdiVuR1Sn5Zx0=';
 
-/** Failures are found sooner than with the defaults, and slow machines still not taken for dead. */
+/** These timings detect failures faster than the defaults, but still tolerate a slow machine. */
 const timing = {
   gossip_lan: { gossip_interval: '100ms', probe_interval: '500ms', probe_timeout: '400ms' },
   gossip_wan: { gossip_interval: '100ms', probe_interval: '1s', probe_timeout: '800ms' },
@@ -50,7 +50,10 @@ class Pool {
     };
   }
 
-  /** Starts an agent, and waits for nothing. @param others addresses that it goes on trying to join */
+  /**
+   * Starts an agent without waiting for it.
+   * @param others the addresses for retry_join.
+   */
   start(
     kind: Kind,
     name: string,
@@ -61,7 +64,7 @@ class Pool {
     return this.#clusters[kind].start(name, address, settings, others);
   }
 
-  /** Waits until an agent's API answers and it knows a leader. */
+  /** Waits until each agent's API responds and reports a leader. */
   async ready(...members: readonly RealMember[]): Promise<void> {
     await Promise.all(members.map((member) => this.#clusters.real.ready(member)));
   }
@@ -104,14 +107,14 @@ async function ask(member: RealMember, path: string, method = 'GET', body?: stri
   return text;
 }
 
-/** Names and states of the members that an agent sees; empty while it does not answer. */
+/** Returns the status of each member that an agent lists, or an empty object if the agent does not respond. */
 async function statuses(member: RealMember, query = ''): Promise<Readonly<Record<string, string>>> {
   const text = await ask(member, `agent/members${query}`).catch(() => '[]');
   const list = JSON.parse(text) as { readonly Name: string; readonly Status: number }[];
   return Object.fromEntries(list.map(({ Name, Status }) => [Name, statusNames[Status] ?? String(Status)]));
 }
 
-/** Waits until all of `members` see another in a state; undefined = not at all. */
+/** Waits until all `members` list the named member with this status. undefined means that it is not listed. */
 async function seen(
   members: readonly RealMember[],
   name: string,
@@ -133,16 +136,16 @@ async function seen(
   );
 }
 
-/** Waits for words in an agent's log. */
+/** Waits until the text appears in an agent's log. */
 async function says(member: RealMember, words: string | RegExp): Promise<void> {
   await waitUntil(
-    () => `${member.name} to say ${words}: ${member.program.log.slice(-6_000)}`,
+    () => `${member.name} to log ${words}: ${member.program.log.slice(-6_000)}`,
     () => (typeof words === 'string' ? member.program.log.includes(words) : words.test(member.program.log)),
     agreeLimitMs,
   );
 }
 
-describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
+describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul }) => {
   describe.each([
     ['real', 120],
     ['ours', 124],
@@ -167,7 +170,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     afterAll(() => pool.close());
 
     test(
-      'everybody shows the same members, in every form',
+      'all agents list the same members in every output format',
       async () => {
         for (const words of [
           ['members'],
@@ -208,7 +211,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     );
 
     test(
-      'user events reach whom they are for, whoever sends them',
+      'user events reach the members that match their filters, from any sender',
       async () => {
         for (const [member, tag] of [
           [ours, 'v1'],
@@ -225,7 +228,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
           ['node', ['-node=^(ours|server)$'], ['server', 'ours']],
           ['service', ['-service=^we'], ['ours', 'real']],
           ['tag', ['-service=web', '-tag=v2'], ['real']],
-          ['nobody', ['-node=ours', '-service=web', '-tag=v2'], []],
+          ['unknown', ['-node=ours', '-service=web', '-tag=v2'], []],
         ] as const;
         for (const [sender, program] of [
           [ours, 'ours'],
@@ -265,7 +268,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     );
 
     test(
-      'a key is rotated by either program, on members of either kind, and outlives a restart',
+      'either CLI rotates the key on both kinds of agent, and the new key survives a restart',
       async () => {
         const local = join('serf', 'local.keyring');
         const keysIn = (member: RealMember, file: string): unknown =>
@@ -316,7 +319,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     );
 
     test(
-      'force-leave: a member that is alive contradicts, an unknown one is refused',
+      'force-leave is refuted by a live member and rejected for an unknown one',
       async () => {
         for (const [program, asked, about] of [
           ['real', ours, real],
@@ -331,16 +334,16 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
           await seen(all, about.name, 'alive');
         }
         for (const member of all) {
-          const { code, stderr } = await pool.run('ours', member, 'force-leave', 'nobody');
+          const { code, stderr } = await pool.run('ours', member, 'force-leave', 'unknown');
           expect(code).toBe(1);
-          expect(stderr).toContain("500 (agent: No node found with name 'nobody')");
+          expect(stderr).toContain("500 (agent: No node found with name 'unknown')");
         }
       },
       testLimitMs,
     );
 
     test(
-      'clients end as left or as failed, as they were told',
+      'clients end up left or failed, depending on the signal and their configuration',
       async () => {
         const guests = [
           ['ours-int', 'ours', {}],
@@ -351,7 +354,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
           ['real-leave', 'real', {}],
           ['ours-leave', 'ours', {}],
         ] as const;
-        // Whatever became of the first one.
+        // Read the current key, because the earlier test may have rotated it.
         const [encrypt] = JSON.parse(readFileSync(join(server.data, 'serf/local.keyring'), 'utf8')) as string[];
         const started = guests.map(([name, program, settings], at) =>
           pool.start(program, name, `127.0.0.${130 + at}`, { encrypt, ...settings }, [addressOf(0)]),
@@ -376,7 +379,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
         const leaves = await Promise.all([
           pool.run('ours', realLeave, 'leave'),
           pool.run('real', leave, 'leave').then(async (outcome) => {
-            // Who was told that the leave is complete must not find the node alive.
+            // Once the command reports that the leave is complete, the node must no longer be alive.
             expect((await statuses(server))[leave.name]).toBe('left');
             return outcome;
           }),
@@ -391,7 +394,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
         expect(int.program.log).toMatch(/Caught: signal=interrupt[^]*Graceful exit completed[^]*Exit code: code=0/);
         expect(stay.program.log).toContain('Graceful shutdown disabled. Exiting');
 
-        // The catalog follows: who has left is gone, who has failed is critical until somebody gives it up.
+        // The catalog removes members that left. Failed members stay critical until they are force-left.
         const health = async (name: string): Promise<string> => {
           const [check] = JSON.parse(await ask(ours, `health/node/${name}?consistent`)) as { Status: string }[];
           return check?.Status ?? 'none';
@@ -409,9 +412,9 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
         }
         expect(await pool.run('ours', ours, 'force-leave', kill.name)).toMatchObject({ code: 0 });
         await seen(all, kill.name, 'left');
-        await waitUntil('it to leave the catalog', async () => (await health(kill.name)) === 'none');
-        // Serf counts the times of members who have left at every exchange of states, so that another member may take
-        // this for old news; of a failed member nobody does.
+        await waitUntil('the node to leave the catalog', async () => (await health(kill.name)) === 'none');
+        // Serf increments the Lamport time of left members at every push/pull, so other members may discard this prune
+        // as stale. That does not happen for failed members.
         expect(await pool.run('real', ours, 'force-leave', '-prune', kill.name)).toMatchObject({ code: 0 });
         await seen([ours], kill.name, undefined);
         await ask(ours, `agent/force-leave/${realKill.name}?prune`, 'PUT');
@@ -421,7 +424,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     );
 
     test(
-      'coordinates come into the catalog, and tell distances',
+      'coordinates reach the catalog and give round-trip times',
       async () => {
         await waitUntil(
           'coordinates of all members',
@@ -437,9 +440,9 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
               /^Estimated real <-> ours rtt: \d+\.\d{3} ms \(using LAN coordinates\)\n$/,
             );
           }
-          expect(await pool.run(program, ours, 'rtt', 'nobody')).toMatchObject({
+          expect(await pool.run(program, ours, 'rtt', 'unknown')).toMatchObject({
             code: 1,
-            stderr: expect.stringContaining('Could not find a coordinate for node "nobody"') as string,
+            stderr: expect.stringContaining('Could not find a coordinate for node "unknown"') as string,
           });
         }
         const [{ Coord }] = JSON.parse(await ask(real, 'coordinate/node/ours')) as [{ Coord: { Vec: number[] } }];
@@ -451,7 +454,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     );
   });
 
-  describe('starting and ending', () => {
+  describe('start-up and shutdown', () => {
     const serverAddress = '127.0.0.128';
     const address = '127.0.0.129';
     let directory: string;
@@ -465,7 +468,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
       await pool.ready(server);
     }, testLimitMs);
 
-    // The agents of a test that failed would keep their addresses from the next ones.
+    // Agents left over from a failed test would block their addresses for the next tests.
     afterEach(() => pool.clear(server));
 
     afterAll(async () => {
@@ -474,7 +477,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     });
 
     test(
-      'start_join: one attempt, and no agent without it',
+      'start_join makes one attempt, and the agent exits if it fails',
       async () => {
         const failed = pool.start('ours', 'nowhere', address, { start_join: [lan('127.0.0.119')] });
         expect(await failed.program.ended()).toBe(1);
@@ -500,7 +503,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     );
 
     test(
-      'as JSON every line is a log line',
+      'with log_json, every output line is a JSON log record',
       async () => {
         const client = pool.start('ours', 'json', address, { log_json: true, start_join: [lan(serverAddress)] });
         await pool.ready(client);
@@ -516,7 +519,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     );
 
     test(
-      'retry_join goes on until somebody is there, or its attempts are used up',
+      'retry_join retries until a join succeeds or retry_max is reached',
       async () => {
         const hopeless = pool.start('ours', 'hopeless', address, { retry_max: 2 }, ['127.0.0.119']);
         expect(await hopeless.program.ended()).toBe(1);
@@ -569,7 +572,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
       testLimitMs,
     );
 
-    describe('while a start is stuck', () => {
+    describe('while start-up is blocked', () => {
       let silent: Server;
       const connections = new Set<Socket>();
 
@@ -588,15 +591,15 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
       const stuck = async (settings: Settings): Promise<RealMember> => {
         const agent = pool.start('ours', 'stuck', address, settings);
         await waitUntil(
-          () => `the connection that nobody answers: ${agent.program.log}`,
+          () => `a connection to the unresponsive server: ${agent.program.log}`,
           () => connections.size > 0,
         );
         return agent;
       };
 
-      // Had they waited for the attempt, it would have failed, and the exit code would be 1.
+      // If the agent waited for the join attempt, the attempt would fail and the exit code would be 1.
       test(
-        'in start_join, SIGINT ends it',
+        'SIGINT stops an agent that is blocked in start_join',
         async () => {
           const agent = await stuck({ start_join: [`127.0.0.119:${port()}`] });
           agent.program.signal('SIGINT');
@@ -607,7 +610,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
       );
 
       test(
-        'in auto_encrypt, SIGTERM ends it',
+        'SIGTERM stops an agent that is blocked in auto_encrypt',
         async () => {
           const agent = await stuck({
             auto_encrypt: { tls: true },
@@ -624,7 +627,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     });
 
     test(
-      'a second signal ends a leave, and SIGPIPE is none',
+      'a second signal aborts a graceful leave, but SIGPIPE does not',
       async () => {
         const [hurried, steady] = (['hurried', 'steady'] as const).map((name, at) =>
           pool.start('ours', name, `127.0.0.${129 + at}`, {}, [serverAddress]),
@@ -643,14 +646,14 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     );
 
     test(
-      'comes back by what it remembers: after a kill always, after a leave when told so',
+      'an agent rejoins from its Serf snapshot after a kill, and after a leave only with rejoin_after_leave',
       async () => {
         const names = ['killed', 'gone', 'returning'] as const;
         const agents = names.map((name, at) =>
           pool.start('ours', name, `127.0.0.${130 + at}`, { rejoin_after_leave: name === 'returning' }),
         ) as [RealMember, RealMember, RealMember];
         for (const agent of agents) {
-          await waitUntil('its API', () =>
+          await waitUntil('the HTTP API', () =>
             ask(agent, `agent/join/${lan(serverAddress)}`, 'PUT').then(
               () => true,
               () => false,
@@ -660,7 +663,9 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
         await pool.ready(...agents);
         const [killed, gone, returning] = agents;
         const snapshot = join(killed.data, 'serf/local.snapshot');
-        await waitUntil('the server to be remembered', () => readFileSync(snapshot, 'utf8').includes('alive: server '));
+        await waitUntil('the server to be in the Serf snapshot', () =>
+          readFileSync(snapshot, 'utf8').includes('alive: server '),
+        );
         killed.program.signal('SIGKILL');
         gone.program.signal('SIGINT');
         returning.program.signal('SIGINT');
@@ -683,7 +688,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     );
 
     test(
-      'who does not belong here is told why, and goes on',
+      'a wrong datacenter or key and a duplicate ID or name are logged, and the agent keeps running',
       async () => {
         const id = '11111111-2222-3333-4444-555555555555';
         const first = pool.start('real', 'first', '127.0.0.130', { node_id: id }, [serverAddress]);
@@ -703,7 +708,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
         for (const stranger of Object.values(strangers)) {
           expect(Object.keys(await statuses(stranger))).toContain(stranger.name);
         }
-        // Its goodbye would be taken for that of its namesake.
+        // Kill it, because its leave message would be attributed to the member with the same name.
         await strangers.sameName.program.kill();
         const others = [strangers.otherPlace, strangers.sameId, strangers.encrypted];
         for (const { program } of others) program.signal('SIGINT');
@@ -716,7 +721,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     );
 
     test(
-      'READY=1 comes when all doors are open, also to who still looks for others: a boot does not wait for servers',
+      'READY=1 is sent once all listeners are open, without waiting for retry_join to succeed',
       async () => {
         const program = join(directory, 'systemd-notify');
         writeFileSync(program, '#!/bin/sh\necho "$*" >> "$NOTIFY_SOCKET"\n');
@@ -744,7 +749,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     );
 
     test(
-      'a reload changes what it may, and nothing in the pool',
+      'a reload applies reloadable settings and does not change gossip membership',
       async () => {
         const agent = pool.start('ours', 'reloaded', address, { node_meta: { rack: 'one' } }, [serverAddress]);
         await pool.ready(agent);
@@ -755,7 +760,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
           };
           return Node?.Meta?.['rack'];
         };
-        // Those of the tests before may be found to have failed meanwhile.
+        // Ignore agents from earlier tests, which may be marked failed during this one.
         const inPool = async (): Promise<unknown[]> => {
           const members = JSON.parse(await ask(server, 'agent/members')) as { Name: string }[];
           return ['server', 'reloaded'].map((name) => members.find(({ Name }) => Name === name));
@@ -781,7 +786,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     );
   });
 
-  describe('two datacenters, a real server and one of ours in each', () => {
+  describe('two datacenters, each with one Consul and one Portolan server', () => {
     const place = (datacenter: 'dc1' | 'dc2', at: number): readonly string[] =>
       [at, at + 1].map((part) => `127.0.0.${part + (datacenter === 'dc1' ? 135 : 137)}`);
     let pool: Pool;
@@ -810,7 +815,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     afterAll(() => pool.close());
 
     test(
-      'everybody sees all servers, and the nearest datacenter first',
+      'every server lists all WAN members, and its own datacenter first',
       async () => {
         const outcomes = await Promise.all(
           all.flatMap((member) => [
@@ -836,7 +841,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     );
 
     test(
-      'requests travel to the datacenter they name',
+      'requests are forwarded to the datacenter that they name',
       async () => {
         for (const [at, member] of all.entries()) {
           for (const dc of ['dc1', 'dc2']) await ask(member, `kv/from/${member.name}?dc=${dc}`, 'PUT', String(at));
@@ -882,10 +887,10 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     );
 
     test(
-      'distances between servers are known everywhere',
+      'every server has the WAN coordinates of all servers',
       async () => {
         for (const member of all) {
-          await waitUntil(`${member.name} to know all coordinates`, async () => {
+          await waitUntil(`${member.name} to list all coordinates`, async () => {
             const areas = JSON.parse(await ask(member, 'coordinate/datacenters')) as {
               readonly Datacenter: string;
               readonly AreaID: string;
@@ -908,7 +913,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     );
 
     test(
-      'keys are the same in all pools, whichever server is asked',
+      'a keyring change through any server applies to all pools',
       async () => {
         expect(await pool.run('ours', ours1!, 'keyring', `-install=${newKey}`)).toMatchObject({ code: 0 });
         expect(await pool.run('ours', real2!, 'keyring', `-use=${newKey}`)).toMatchObject({ code: 0 });
@@ -934,7 +939,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     );
 
     test(
-      'a server that leaves is gone from both pools, and its datacenter goes on',
+      'a server that leaves is marked left in both pools, and its datacenter keeps working',
       async () => {
         expect(await pool.run('real', ours2!, 'leave')).toEqual({
           code: 0,
@@ -946,7 +951,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
         await seen([real2!], 'ours2', 'left');
         await pool.ready(real2!);
         for (const member of [real1!, ours1!]) {
-          await waitUntil('the other server to answer', () =>
+          await waitUntil('the other server to respond', () =>
             ask(member, 'kv/after?dc=dc2', 'PUT', 'left').then(
               () => true,
               () => false,
@@ -964,7 +969,7 @@ describeWith('agents in pools', { consul: realConsul() }, ({ consul }) => {
     );
 
     test(
-      'a server that is told to end has failed, until somebody gives it up',
+      'a server stopped with SIGTERM stays failed until force-leave',
       async () => {
         real1!.program.signal('SIGTERM');
         expect(await real1!.program.ended()).toBe(1);

@@ -1,5 +1,5 @@
-// Anti-entropy with real servers: what our agent registers is what a real one would, byte for byte in the catalog;
-// nothing that is unchanged is written again, by either; what others change is repaired.
+// Tests anti-entropy against Consul servers. Portolan must write the same catalog entries as a Consul agent, neither
+// may rewrite unchanged entries, and external changes must be reverted.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { createAliasSource } from '../../src/agent/local/alias-source.ts';
 import { AntiEntropy, type NodeIdentity } from '../../src/agent/local/anti-entropy.ts';
@@ -23,12 +23,12 @@ const ports = { server: 24_130, http: 24_131, serfLan: 24_132, serfWan: 24_133, 
 const clock = new SystemClock();
 const random = new SystemRandom();
 const metrics = { count: () => undefined, gauge: () => undefined, sample: () => undefined };
-/** Longest random wait before a full sync that was asked for, and the sync (ms). */
+/** The timeout for a requested full sync, including its random delay (ms). */
 const fullSyncLimitMs = 10_000;
 
 type Settings = Readonly<Record<string, unknown>>;
 
-/** The part of an agent that registers, over a router. */
+/** Builds the registration part of an agent on top of an RPC router. */
 function openAgent(world: RoutedWorld, identity: NodeIdentity, settings: Settings, tokens = { user: '', agent: '' }) {
   const calls: string[] = [];
   const caller: NamedCaller = {
@@ -169,7 +169,7 @@ interface OnServers {
   readonly checks: readonly { readonly CheckID: string; readonly ModifyIndex: number }[];
 }
 
-/** What servers have of a node, without what the leader keeps there. */
+/** Reads a node's entries from the catalog, except the serfHealth check that the leader manages. */
 async function onServers(world: RoutedWorld, name: string): Promise<OnServers> {
   const request = { Datacenter: 'dc1', Node: name };
   const [{ NodeServices }, { HealthChecks }] = await Promise.all([
@@ -179,18 +179,18 @@ async function onServers(world: RoutedWorld, name: string): Promise<OnServers> {
   return {
     node: NodeServices.Node,
     services: (NodeServices.Services ?? []).toSorted((a, b) => (a.ID < b.ID ? -1 : 1)),
-    // The first output of a check that begins critical is sent at once by ours, which tells why it is.
+    // Unlike Consul, Portolan immediately syncs the first output of a check that starts critical, so ignore it.
     checks: HealthChecks.map((check) => (check.Name.endsWith(' Listening') ? { ...check, Output: '' } : check))
       .filter(({ CheckID }) => CheckID !== 'serfHealth')
       .toSorted((a, b) => (a.CheckID < b.CheckID ? -1 : 1)),
   };
 }
 
-/** The same for nodes of different names: what is left must be equal, null and empty lists told apart. */
+/** Removes node-specific values, so that two nodes can be compared. null and empty lists stay distinct. */
 function comparable(record: OnServers, { Node, Address, ID }: Pick<NodeIdentity, 'Node' | 'Address' | 'ID'>): unknown {
   const text = JSON.stringify(record, (key, value: unknown) => {
     if (key === 'CreateIndex' || key === 'ModifyIndex') return 0;
-    // Which one a real agent names of several that fail is chance.
+    // If several aliased checks fail, Consul names a random one.
     return typeof value === 'string'
       ? value.replace(/^Aliased check ".*" failing: .*/, 'an aliased check fails')
       : value;
@@ -206,7 +206,7 @@ function indexesOf({ node, services, checks }: OnServers): unknown {
   };
 }
 
-/** Definitions in files, of every form. */
+/** Config file definitions that cover every form. */
 const definitions = {
   services: [
     { name: 'bare' },
@@ -240,14 +240,14 @@ const definitions = {
   ],
   checks: [
     { id: 'node-ttl', name: 'of the node', ttl: '1h', notes: 'n' },
-    // Of a service: as a check of the node the real one would follow itself.
+    // This is a service check, because in Consul a node check would alias itself.
     { name: 'alias of bare', service_id: 'tagged-1', alias_service: 'bare' },
     { id: 'of-tagged', name: 'late', service_id: 'tagged-1', ttl: '1h' },
     { id: 'refused', name: 'refused', tcp: '127.0.0.1:1', interval: '1s', status: 'passing' },
   ],
 };
 
-/** The same through the API. */
+/** Equivalent registrations through the HTTP API. */
 const registrations: readonly { readonly path: string; readonly body?: unknown }[] = [
   { path: '/v1/agent/service/register', body: { Name: 'api-bare' } },
   { path: '/v1/agent/service/register', body: { Name: 'api-empty', Tags: [], Meta: {}, TaggedAddresses: {} } },
@@ -277,10 +277,10 @@ const registrations: readonly { readonly path: string; readonly body?: unknown }
   { path: '/v1/agent/check/deregister/api-check' },
 ];
 
-/** On a busy machine a real agent can miss the first result behind an alias check, and looks again after a minute (ms). */
+/** On a busy machine, Consul can miss the first result of an aliased check and polls again after a minute (ms). */
 const equalLimitMs = 75_000;
 
-describeWith('with real servers', { consul: realConsul() }, ({ consul }) => {
+describeWith('with Consul servers', { consul: realConsul() }, ({ consul }) => {
   const cluster = new RealCluster(consul, ports, { disable_coordinates: true });
   const realId = identityOf('real', '127.0.0.114', '10000000-0000-4000-8000-000000000001');
   const ourId = identityOf('ours', '127.0.0.115', '10000000-0000-4000-8000-000000000002');
@@ -327,10 +327,10 @@ describeWith('with real servers', { consul: realConsul() }, ({ consul }) => {
     expect(actual).toEqual(expected);
   };
 
-  test('definitions of files are registered as a real agent does', expectSame, 2 * equalLimitMs);
+  test('definitions from files produce the same catalog entries as in Consul', expectSame, 2 * equalLimitMs);
 
   test(
-    'definitions of the API are registered as a real agent does',
+    'definitions from the API produce the same catalog entries as in Consul',
     async () => {
       for (const { path, body } of registrations) {
         for (const url of [real.http, ours.url]) {
@@ -346,7 +346,7 @@ describeWith('with real servers', { consul: realConsul() }, ({ consul }) => {
     2 * equalLimitMs,
   );
 
-  test('full syncs write nothing that is unchanged', async () => {
+  test('full syncs do not rewrite unchanged entries', async () => {
     const listening = 'service:with-sidecar-sidecar-proxy:1';
     await waitUntil('the first result of every check', () => ours.state.checkRecords.get(listening)?.Output !== '');
     await ours.sync.syncChanges();
@@ -359,7 +359,7 @@ describeWith('with real servers', { consul: realConsul() }, ({ consul }) => {
     expect(indexesOf(await onServers(world, 'ours'))).toEqual(before);
   });
 
-  test('an agent that starts again on the same registrations writes nothing', async () => {
+  test('a restarted agent does not rewrite its unchanged node and services', async () => {
     const mine = identityOf('again', '127.0.0.116', '10000000-0000-4000-8000-000000000003');
     const first = await start(world, mine, definitions);
     await waitUntil('the registrations', async () => (await onServers(world, 'again')).services.length >= 13);
@@ -368,13 +368,13 @@ describeWith('with real servers', { consul: realConsul() }, ({ consul }) => {
     const second = await start(world, mine, definitions);
     await waitUntil('the first full sync', () => second.calls.includes('Health.NodeChecks'));
     await second.fullSync();
-    // Checks begin anew, services and the node do not.
+    // Checks restart from their initial status, so only services and the node are compared.
     const again = second.lines.filter((line) => /^INFO Synced (?:service|node)/.test(line));
     expect(again).toEqual([]);
     await second.close();
   });
 
-  test('a real agent that takes the place of ours finds everything in sync', async () => {
+  test('a Consul agent that replaces a Portolan agent finds everything in sync', async () => {
     const mine = identityOf('successor', '127.0.0.117', '10000000-0000-4000-8000-000000000004');
     const { checks: _, ...services } = definitions;
     const agent = await start(world, mine, services);
@@ -387,16 +387,16 @@ describeWith('with real servers', { consul: realConsul() }, ({ consul }) => {
       () => `a full sync: ${successor.program.log.slice(-3000)}`,
       () => successor.program.log.includes('Service in sync'),
     );
-    // It asks once more when it has heard of the leader.
+    // Consul syncs again after it learns of the leader.
     await waitUntil('the sync to end', () => /Node info in sync|Synced node info/.test(successor.program.log));
     const written = successor.program.log.match(/Synced service[^\n]*/g) ?? [];
     expect(written).toEqual([]);
-    // What it writes about the node is what the servers have.
+    // Consul may rewrite the node, but with the values that the servers already have.
     const after = await onServers(world, 'successor');
     expect([after.node, after.services]).toEqual([node, registered]);
   });
 
-  describe('what others change in the catalog', () => {
+  describe('an external change to the catalog', () => {
     const register = (content: Settings): Promise<null> =>
       world.router.caller.call('Catalog.Register', {
         Datacenter: 'dc1',
@@ -406,7 +406,7 @@ describeWith('with real servers', { consul: realConsul() }, ({ consul }) => {
         ...content,
       });
 
-    test('is repaired', async () => {
+    test('is reverted', async () => {
       const before = comparable(await onServers(world, 'ours'), ourId);
       await register({ Service: { Service: 'bare', ID: 'bare', Port: 99 } });
       await register({ Service: { Service: 'ghost', ID: 'ghost' } });
@@ -417,7 +417,7 @@ describeWith('with real servers', { consul: realConsul() }, ({ consul }) => {
       expect(comparable(await onServers(world, 'ours'), ourId)).toEqual(before);
     });
 
-    test('stays, where it is tags that may be overridden', async () => {
+    test('is kept for the tags of a service with EnableTagOverride', async () => {
       const service = { Service: 'tag-override', ID: 'tag-override', EnableTagOverride: true, TaggedAddresses: {} };
       await register({ Service: { ...service, Tags: ['theirs'], Weights: { Passing: 1, Warning: 1 } } });
       await ours.fullSync();
@@ -427,7 +427,7 @@ describeWith('with real servers', { consul: realConsul() }, ({ consul }) => {
     });
   });
 
-  test('a change while a sync is under way is never taken for what the servers have', async () => {
+  test('a change during a sync is never mistaken for being in sync', async () => {
     const service = (port: number) => ({ name: 'busy', port });
     const options = { token: '', replaceExistingChecks: false, origin: 'api' } as const;
     for (let round = 0; round < 20; round++) {
@@ -444,7 +444,7 @@ describeWith('with real servers', { consul: realConsul() }, ({ consul }) => {
     expect((await onServers(world, 'ours')).services.some(({ ID }) => ID === 'busy')).toBe(false);
   });
 
-  test('local registrations are answered while every server is gone, and are there afterwards', async () => {
+  test('local registrations succeed while all servers are down, and are synced afterwards', async () => {
     await Promise.all(cluster.members.slice(0, 3).map(({ program }) => program.kill()));
     const startMs = performance.now();
     const answer = await fetch(`${ours.url}/v1/agent/service/register`, {
@@ -469,7 +469,7 @@ describeWith('with real servers', { consul: realConsul() }, ({ consul }) => {
   });
 });
 
-describeWith('with real servers that deny by default', { consul: realConsul() }, ({ consul }) => {
+describeWith('with Consul servers that deny by default', { consul: realConsul() }, ({ consul }) => {
   const master = 'aaaaaaaa-0000-4000-8000-000000000001';
   const cluster = new RealCluster(
     consul,
@@ -482,7 +482,7 @@ describeWith('with real servers that deny by default', { consul: realConsul() },
   let web = '';
 
   const put = async (path: string, body: unknown): Promise<Readonly<Record<string, string>>> =>
-    await waitUntil(`an answer to ${path}`, async () => {
+    await waitUntil(`a response to ${path}`, async () => {
       const response = await fetch(cluster.members[0]!.http + path, {
         method: 'PUT',
         headers: { 'X-Consul-Token': master },
@@ -520,13 +520,13 @@ describeWith('with real servers that deny by default', { consul: realConsul() },
     await cluster.close();
   });
 
-  test('the node is written with the token of the agent, a service with its own', async () => {
+  test('the node is registered with the agent token, and a service with its own token', async () => {
     await register('web', web);
     expect(await services()).toEqual(['web']);
     expect(warnings()).toEqual([]);
   });
 
-  test('what is denied is told once, and hinders nothing else', async () => {
+  test('a denied registration is logged once and does not block the others', async () => {
     await register('db', web);
     await register('cache', '00000000-0000-4000-8000-00000000dead');
     await register('plain', '');
@@ -539,7 +539,7 @@ describeWith('with real servers that deny by default', { consul: realConsul() },
     expect(await services()).toEqual(['web']);
   });
 
-  test('it is written when rights come, and taken off with the token of the agent when they go', async () => {
+  test('a service is registered once its token allows it, and deregistered with the agent token after that token is deleted', async () => {
     await put('/v1/acl/policy', { Name: 'all', Rules: 'service_prefix "" { policy = "write" }' });
     const { SecretID: all = '', AccessorID } = await put('/v1/acl/token', { Policies: [{ Name: 'all' }] });
     await register('db', all);

@@ -1,5 +1,5 @@
-// A client without a certificate gets one from the servers it joins and is one of the datacenter's from then on, with
-// real servers and ours, real clients and ours.
+// Tests auto_encrypt with all combinations of Consul and Portolan: a client without a certificate obtains one from the
+// servers and then joins the datacenter.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -82,7 +82,7 @@ describeWith('auto_encrypt', { consul: realConsul() }, ({ consul }) => {
 
       const refused = clients.start('no-token', clientAddress, { acl }).program;
       await waitUntil(
-        () => `a refusal: ${refused.log.slice(-4_000)}`,
+        () => `a permission error: ${refused.log.slice(-4_000)}`,
         () => refused.log.includes('Permission denied'),
       );
       await refused.kill();
@@ -90,7 +90,7 @@ describeWith('auto_encrypt', { consul: realConsul() }, ({ consul }) => {
       const { http, program } = await clients.startClient('client', clientAddress, {
         acl: { ...acl, tokens: { agent } },
       });
-      // The server takes no connection without a certificate of its authority.
+      // The server accepts only connections with a certificate from its CA.
       await waitUntil(
         () => `a write through the client: ${program.log.slice(-4_000)}`,
         async () => (await fetch(`${http}/v1/kv/key`, { method: 'PUT', headers, body: 'value' })).ok,
@@ -107,7 +107,7 @@ describeWith('auto_encrypt', { consul: realConsul() }, ({ consul }) => {
   );
 
   test.each(['real', 'ours'] as const)(
-    'a client (%s) of a datacenter whose authority the primary has signed',
+    'a client (%s) gets a certificate in a secondary datacenter whose CA the primary has signed',
     async (client) => {
       execFileSync(consul, ['tls', 'cert', 'create', '-server', '-dc', 'dc2'], { cwd: directory });
       const serversOf = (datacenter: string) =>
@@ -130,7 +130,7 @@ describeWith('auto_encrypt', { consul: realConsul() }, ({ consul }) => {
         retry_join: [`${serverAddress}:${ports.serfLan}`],
       });
       const { http } = await clients.startClient('client', clientAddress);
-      // The server knows the root, and the certificate comes with what leads to it.
+      // The server trusts the root, and the certificate includes the intermediates that lead to it.
       expect((await fetch(`${http}/v1/kv/key`, { method: 'PUT', body: 'value' })).status).toBe(200);
       expect((await fetch(`${http}/v1/kv/key?dc=dc1`, { method: 'PUT', body: 'value' })).status).toBe(200);
     },
@@ -159,7 +159,7 @@ describeWith('auto_encrypt', { consul: realConsul() }, ({ consul }) => {
     120_000,
   );
 
-  test('a client that no server answers yet goes on asking', async () => {
+  test('a client keeps retrying while no server responds', async () => {
     const settings = `auto_encrypt { tls = true } verify_outgoing = true ca_file = ${JSON.stringify(ca)}`;
     const address = [`-bind=${clientAddress}`, `-retry-join=${serverAddress}:${ports.serfLan}`, `-encrypt=${encrypt}`];
     const client = spawn(
@@ -172,7 +172,7 @@ describeWith('auto_encrypt', { consul: realConsul() }, ({ consul }) => {
     client.stdout.on('data', (text: Buffer) => (log += text.toString()));
     try {
       await waitUntil(
-        () => `a second try (exit code ${client.exitCode}): ${log}`,
+        () => `a second attempt (exit code ${client.exitCode}): ${log}`,
         () => log.split('no server has signed a certificate; trying again').length > 2,
       );
     } finally {

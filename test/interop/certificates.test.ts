@@ -1,5 +1,5 @@
-// Certificates of our command line and of real Consul's, each signed by the authority of the other, in the eyes of a third
-// who is strict.
+// Creates certificates with the Portolan and Consul CLIs, each signed by the other's CA, and verifies them with OpenSSL
+// in strict mode.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,6 +1,6 @@
-// The recorded DNS conversations, held with a client agent of a real server, through which the catalog is filled as
-// well. The recorded agent was a server itself: where an answer is not the recorded one (a server's own name, in SOA,
-// NS and `consul.service`), it must be what a real client of such a server answers to the same question.
+// Replays the recorded DNS cases against a Portolan client agent of a Consul server, and also fills the catalog through
+// that client. The recordings come from a server. Where a response differs from them (the server's own name in SOA, NS
+// and `consul.service`), it must match the response of a Consul client agent.
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -11,14 +11,13 @@ import { describeWith, realConsul } from './support/clients.ts';
 
 const binary = resolve(import.meta.dirname, '../../dist/portolan.js');
 const ours = `${process.execPath} ${binary}`;
-/** Longest run of all recordings (ms), a server and a client each, on a machine that has other work too. */
+/** The timeout for all recordings on a busy machine (ms). Each one starts a server and a client. */
 const replayTimeoutMs = 300_000;
 
-/** The runner's server has told the catalog of itself: until then an answer that names it lacks its metadata. */
+/** This query matches once the server has synced its own node. Before that, responses lack the server's metadata. */
 const serverSynced = `/v1/catalog/nodes?filter=${encodeURIComponent('Node == "server-1" and "consul-network-segment" in Meta')}`;
 
-// A client can have every configuration and serve every case: their marks `modes` name those that only a server
-// answers as recorded.
+// The `modes` fields mark cases that match the recording only on a server. They are removed so that all cases run.
 const recordings = readdirSync(dnsFixtures).map(
   (file) =>
     JSON.parse(readFileSync(join(dnsFixtures, file), 'utf8'), (key, value: unknown) =>
@@ -26,7 +25,7 @@ const recordings = readdirSync(dnsFixtures).map(
     ) as DnsRecording,
 );
 
-describeWith('a client agent of a real server', { consul: realConsul() }, ({ consul }) => {
+describeWith('a client agent of a Consul server', { consul: realConsul() }, ({ consul }) => {
   const directory = mkdtempSync(join(tmpdir(), 'portolan-client-dns-'));
   let asRecorded: DnsReplay;
   let asRealClient: DnsReplay | undefined;
@@ -43,7 +42,7 @@ describeWith('a client agent of a real server', { consul: realConsul() }, ({ con
       .filter(({ cases }) => cases.length > 0);
     if (others.length === 0) return;
     const real = write(join(directory, 'real'), others);
-    // Writes down what the real client answers; what it could not stays as it was, and fails below.
+    // Record the Consul client's responses. Cases that cannot be recorded stay unchanged and fail below.
     await playedTo(consul, real, '--record');
     asRealClient = await playedTo(ours, real);
   }, replayTimeoutMs);

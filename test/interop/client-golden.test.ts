@@ -1,5 +1,5 @@
-// The recorded HTTP conversations, held with client agents of a real server: whatever a real client answers, ours does,
-// also where that is not what the recorded agent, a server itself, has answered.
+// Replays the recorded HTTP scenarios against client agents of a Consul server. Portolan must respond like a Consul
+// client, including where that differs from the recording, which comes from a server.
 import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,7 +11,7 @@ const root = resolve(import.meta.dirname, '../..');
 const fixtures = join(root, 'test/fixtures/golden');
 const binary = process.env['PORTOLAN_BUNDLE'] ?? join(root, 'dist/portolan.js');
 
-/** Scenarios that start several agents, or whose answers are about the agent that is a server. */
+/** Scenarios that start several agents or whose responses depend on the agent being a server. */
 const notForClients = new Set([
   'client-agent',
   'join-and-leave',
@@ -20,27 +20,27 @@ const notForClients = new Set([
   'server-catalog-self',
   'two-datacenters',
 ]);
-/** What each agent says of itself. */
+/** Endpoints that describe the agent itself. */
 const ownMatter = /\/v1\/agent\/(?:self|members|metrics|monitor|host)/;
 /**
- * A real server that refuses a restore leaves the archive unread, and its kernel then drops what it has said: whether a
- * client hears the refusal or finds the connection broken is chance, with real clients too.
+ * A Consul server that rejects a restore does not read the archive, so its kernel resets the connection and may drop
+ * the response. A client, including Consul's, then randomly sees either the error or a broken connection.
  */
 const refusedUnread = /PUT \/v1\/snapshot\?stale/;
 const brokenOff = /half close snapshot connection|failed to decode response|EOF|ECONNRESET|EPIPE/;
-/** For this long after its start a real client may remember that the anonymous token was not there yet (ms). */
+/** For this long after start-up, a Consul client may cache that the anonymous token does not exist (ms). */
 const startMs = 90_000;
-/** Longest run of all scenarios (ms), of both together, on a machine that has other work too. */
+/** The timeout for all scenarios of both programs on a busy machine (ms). */
 const replayTimeoutMs = 1_800_000;
 
 const scenarios = readdirSync(join(fixtures, 'http'))
   .map((file) => file.replace(/\.json$/, ''))
   .filter((name) => !notForClients.has(name));
 
-/** What an agent has answered otherwise than recorded: scenario → step → field → value. */
+/** The differences between an agent's responses and the recording, by scenario, step and field. */
 type Deviations = ReadonlyMap<string, ReadonlyMap<string, ReadonlyMap<string, string>>>;
 
-describeWith('client agents of a real server', { consul: realConsul() }, ({ consul }) => {
+describeWith('client agents of a Consul server', { consul: realConsul() }, ({ consul }) => {
   const directory = mkdtempSync(join(tmpdir(), 'portolan-pairs-'));
   let real: Deviations;
   let ours: Deviations;
@@ -73,7 +73,7 @@ interface Scenario {
   readonly steps: readonly { readonly expect?: object }[];
 }
 
-/** As a client agent can be asked: it writes no JSON for readers, as one with -dev does, and it learns of tokens later. */
+/** Adapts a scenario to client agents, which do not pretty-print JSON as -dev does and which resolve tokens later. */
 function forClients(scenario: Scenario): Scenario {
   return {
     ...scenario,
@@ -145,7 +145,7 @@ function deviations(output: string): Deviations {
   return found;
 }
 
-/** Without what is chosen anew at each run. */
+/** Replaces the values that differ between runs. */
 function settled(text: string): string {
   return text
     .replaceAll(/[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, '<uuid>')

@@ -1,5 +1,5 @@
-// The HTTP door of a client agent: a real one and ours before the same real servers give the same answers, refusals
-// included, whose texts have come through a server.
+// Tests the HTTP API of a client agent. Portolan and Consul clients of the same Consul servers must return the same
+// responses, including the errors that come from a server.
 import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { AgentCache } from '../../src/agent/agent-cache.ts';
@@ -29,7 +29,7 @@ interface Door {
   close(): Promise<void>;
 }
 
-/** Our HTTP server over a router to the servers of a cluster. */
+/** Starts Portolan's HTTP server with a router to the servers of a cluster. */
 async function openDoor(
   cluster: RealCluster,
   options: { readonly acl?: boolean; readonly limits?: RouterOptions['limits'] } = {},
@@ -123,33 +123,33 @@ async function ask(door: string, { method = 'GET', path, body, token }: Request)
   try {
     content = JSON.parse(text);
   } catch {
-    // Texts are compared as they are.
+    // Bodies that are not JSON are compared as text.
   }
   return { status: response.status, headers, content };
 }
 
-/** What varies between two equal questions. */
+/** Removes the parts of a response that vary between identical requests. */
 function settled(answer: Awaited<ReturnType<typeof ask>>): unknown {
   const { 'x-consul-lastcontact': _, 'x-cache': __, ...headers } = answer.headers;
   const { content } = answer;
-  // Shuffled by the servers, or listed in no order: entries, and the tags under each name.
+  // The servers return entries and service tags in random order, so sort them.
   for (const list of [content, ...Object.values(content ?? {})]) {
     if (Array.isArray(list)) list.sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
   }
   return { status: answer.status, headers, content };
 }
 
-/** What a door answers, and another at the same moment: nothing may have changed while the second was asked. */
+/** Sends a request to both agents. A read is retried until the first agent's response is the same before and after. */
 async function askBoth(
   door: string,
   other: string,
   request: Request,
 ): Promise<{ readonly expected: unknown; readonly actual: unknown }> {
-  // Only those who read are told an index; a write is made once at each.
+  // Writes return no index, so each is sent exactly once to each agent.
   if ((request.method ?? 'GET') !== 'GET') {
     return { expected: settled(await ask(door, request)), actual: settled(await ask(other, request)) };
   }
-  return waitUntil(`${request.path} to stay as it is`, async () => {
+  return waitUntil(`${request.path} to be stable`, async () => {
     const expected = settled(await ask(door, request));
     const actual = settled(await ask(other, request));
     const afterwards = settled(await ask(door, request));
@@ -183,7 +183,7 @@ describeWith('a client agent without ACLs', { consul: realConsul() }, ({ consul 
         return Array.isArray(content) && content.length > 0;
       },
     );
-    await waitUntil('the servers to have been measured', async () => {
+    await waitUntil('the autopilot health report', async () => {
       return (await ask(ours.url, { path: '/v1/operator/autopilot/health' })).status === 200;
     });
     for (const request of writes) {
@@ -198,7 +198,7 @@ describeWith('a client agent without ACLs', { consul: realConsul() }, ({ consul 
     await cluster.close();
   });
 
-  test('intentions as clients for newer versions write them are stored as these servers know them', async () => {
+  test('intentions in the newer config entry format are stored in the format of Consul 1.8', async () => {
     const entry = {
       Kind: 'service-intentions',
       Name: 'newer',
@@ -384,8 +384,8 @@ describeWith('a client agent without ACLs', { consul: realConsul() }, ({ consul 
     expect(actual).toEqual(expected);
   });
 
-  test('a call over the limit is refused in the same way', async () => {
-    await waitUntil('the only call to be used up', async () => {
+  test('a call over the rate limit is rejected as in Consul', async () => {
+    await waitUntil('the rate limit burst to be used up', async () => {
       await ask(oursSlow.url, { path: '/v1/kv/x' });
       return (await ask(slow.http, { path: '/v1/kv/x' }).catch(() => ({ status: 0 }))).status !== 0;
     });
@@ -397,7 +397,7 @@ describeWith('a client agent without ACLs', { consul: realConsul() }, ({ consul 
     }
   });
 
-  test('the cache answers while the server is gone, says how old that is, and is fresh again afterwards', async () => {
+  test('the cache serves stale data with its age while the server is down, and is refreshed afterwards', async () => {
     const path = '/v1/health/service/cached?cached';
     const register = (Port: number): Promise<unknown> =>
       ask(ours.url, {
@@ -484,14 +484,14 @@ describeWith('a client agent with ACLs', { consul: realConsul() }, ({ consul }) 
       Service: { Service: 'web', Port: 80 },
     });
     await waitUntil(
-      () => `the real client to know tokens: ${real.program.log.slice(-2000)}`,
+      () => `the Consul client to resolve tokens: ${real.program.log.slice(-2000)}`,
       async () =>
         (await ask(real.http, { path: '/v1/agent/self', token: root }).catch(() => ({ status: 0 }))).status === 200,
       60_000,
     );
-    // It remembers for 30 s that the anonymous token was not there yet.
+    // Consul caches for 30 s that the anonymous token does not exist.
     await waitUntil(
-      'the real client to know the anonymous token',
+      'the Consul client to resolve the anonymous token',
       async () => {
         return (await ask(real.http, { path: '/v1/agent/services' })).status === 200;
       },
@@ -547,19 +547,19 @@ describeWith('a client agent with ACLs', { consul: realConsul() }, ({ consul }) 
       ],
     },
   ];
-  const holders = ['nobody', 'anonymous', 'reader', 'roleHolder', 'identity', 'root'] as const;
+  const holders = ['unknown', 'anonymous', 'reader', 'roleHolder', 'identity', 'root'] as const;
   const cases = holders.flatMap((holder) => questions.map((request) => ({ holder, method: 'GET', ...request })));
 
   test.each(cases)('$holder: $method $path', async ({ holder, ...request }) => {
     const token = {
-      nobody: '00000000-0000-4000-8000-00000000dead',
+      unknown: '00000000-0000-4000-8000-00000000dead',
       anonymous: undefined,
       root,
       ...secrets,
     }[holder];
     if (holder === 'root' && request.method !== 'GET') return;
     const asked = { ...request, ...(token === undefined ? {} : { token }) };
-    // What differs is the agents' own state, not the right to see it.
+    // The agents' metrics differ, so only the authorization result is compared.
     if (request.path.includes('metrics')) {
       const [expected, actual] = [await ask(real.http, asked), await ask(ours.url, asked)];
       expect(actual.status === 403).toBe(expected.status === 403);

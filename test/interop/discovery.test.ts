@@ -1,5 +1,5 @@
-// HAProxy, Prometheus and dnsmasq, configured as their manuals say, find a service of Portolan, and lose the instance
-// whose check goes critical.
+// Tests that HAProxy, Prometheus and dnsmasq, configured as in their manuals, discover a service from Portolan and drop
+// an instance whose check becomes critical.
 import { createSocket } from 'node:dgram';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, get, type Server } from 'node:http';
@@ -17,7 +17,7 @@ const proxyPort = 23_110;
 const proxyStatusPort = 23_111;
 const prometheusPort = 23_112;
 const dnsmasqPort = 23_113;
-/** One instance of the service behind each; the instance answers with its number. */
+/** Each port has one instance of the service, which responds with its number. */
 const instancePorts = [23_120, 23_121] as const;
 
 const directory = mkdtempSync(join(tmpdir(), 'portolan-discovery-'));
@@ -81,7 +81,7 @@ function textOf(port: number, path: string): Promise<string> {
   });
 }
 
-/** Waits until what the client knows is `expected`. */
+/** Waits until `known` returns `expected`. */
 async function until(expected: unknown, known: () => Promise<unknown>): Promise<void> {
   let last: unknown;
   await waitUntil(
@@ -94,14 +94,14 @@ async function until(expected: unknown, known: () => Promise<unknown>): Promise<
 }
 
 describeWith('HAProxy', { haproxy: debianClient('haproxy') }, ({ haproxy }) => {
-  /** Answers over many requests: which instances it sends them to. */
+  /** Returns the instances that serve a series of requests. */
   async function served(): Promise<string[]> {
     const answers = new Set<string>();
     for (let i = 0; i < 8; i++) answers.add(await textOf(proxyPort, '/'));
     return [...answers].toSorted();
   }
 
-  /** The servers of the template that have an address. */
+  /** Counts the template's servers that have an address. */
   async function serversUp(): Promise<number> {
     const rows = (await textOf(proxyStatusPort, '/status;csv')).split('\n').map((line) => line.split(','));
     return rows.filter(([proxy, server, ...rest]) => proxy === 'web' && server !== 'BACKEND' && rest[15] === 'no check')
@@ -242,7 +242,7 @@ describeWith('dnsmasq', { dnsmasq: debianClient('dnsmasq') }, ({ dnsmasq }) => {
       .flatMap((answer) => (answer.type === 'SRV' ? [answer.data.port] : []))
       .toSorted((a, b) => a - b);
 
-  test('.consul goes to Portolan, to be found by name and by address', async () => {
+  test('forwards .consul and reverse lookups to Portolan', async () => {
     program = new Program(
       dnsmasq,
       [

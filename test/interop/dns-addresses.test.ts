@@ -1,18 +1,18 @@
-// An agent that serves all addresses of a host with several: `dig` gets its answer from whichever it asks. It drops
-// answers from any other. Needs root: hosts are network namespaces.
+// Tests an agent that listens on all addresses of a multi-homed host. `dig` drops a response whose source differs from
+// the address that it queried. The test needs root, because the hosts are network namespaces.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { type Host, namespacesSkipReason, Network } from '../helpers/agents/namespaces.ts';
 import { type Client, debianClient, describeWith } from './support/clients.ts';
 
 const ports = { http: 28_500, dns: 8600 } as const;
-/** A second address, and one that comes later. */
+/** A second address, and addresses that are added after the agent has started. */
 const second = '10.77.0.5';
 const later = ['10.77.0.9', '10.77.0.10'] as const;
-/** The bridge between host and container, and the container on it. */
+/** The addresses of the host and of a container on a bridge network. */
 const gateway = '172.31.0.1';
 const container = '172.31.0.2';
-/** The same over IPv6, the gateway last. */
+/** The host's IPv6 addresses. The last one is the gateway. */
 const ownIpv6 = ['fd77::1', 'fd77::5', 'fd31::1'] as const;
 const containerIpv6 = 'fd31::2';
 
@@ -26,7 +26,7 @@ describe.skipIf(skipReason !== undefined)('a host with several addresses', () =>
     let guest: Host;
     let agent: AgentProcess;
 
-    /** @returns the address in the answer, or what dig says instead. */
+    /** @returns the address in the answer, or the error output of dig. */
     const ask = (from: Host, { path, env }: Client, at: string, ...flags: readonly string[]): string => {
       const words = [path, `@${at}`, '-p', String(ports.dns), '+short', 'consul.service.consul', ...flags];
       try {
@@ -63,19 +63,19 @@ describe.skipIf(skipReason !== undefined)('a host with several addresses', () =>
       network?.close();
     });
 
-    test('answers a container on a bridge at its primary address, the second one and the gateway', () => {
+    test('responds to a container on the primary, secondary and gateway addresses', () => {
       for (const at of [host.address, second, gateway]) {
         expect(ask(guest, dig, at, ...once), `@${at}`).toBe(host.address);
       }
     });
 
-    test('answers programs on the host at every loopback address', () => {
+    test('responds to local programs on every loopback address', () => {
       for (const at of ['127.0.0.1', '127.0.0.2', '127.0.1.1', second]) {
         expect(ask(host, dig, at, ...once), `@${at}`).toBe(host.address);
       }
     });
 
-    test('answers at addresses that came later, the first question too, and after others have gone', () => {
+    test('responds to the first query on a newly added address, and keeps working after addresses are removed', () => {
       for (const at of later) {
         host.run('ip', 'addr', 'add', `${at}/24`, 'dev', 'eth0');
         expect(ask(guest, dig, at, ...once), `@${at}`).toBe(host.address);
@@ -84,7 +84,7 @@ describe.skipIf(skipReason !== undefined)('a host with several addresses', () =>
       expect(ask(guest, dig, second, ...once)).toBe(host.address);
     });
 
-    test('answers over IPv6 at each address, also at that of the link', () => {
+    test('responds on every IPv6 address, including the link-local one', () => {
       const link = /inet6 (fe80:[^/]+)/.exec(host.run('ip', 'addr', 'show', 'dev', 'eth0'))![1]!;
       for (const at of [...ownIpv6, `${link}%eth0`]) {
         expect(ask(guest, dig, at, ...once), `@${at}`).toBe(host.address);

@@ -1,5 +1,5 @@
-// Members of ours, of Serf 0.9.4 and of Consul 1.8.7 as nine machines of one network: who joins, leaves, dies, freezes,
-// is cut off or takes a name that is taken is seen alike by all. PORTOLAN_SOAK_MS=600000 watches them longer in peace.
+// Runs Portolan, Serf 0.9.4 and Consul 1.8.7 members on nine hosts of one network. All must agree on joins, leaves,
+// crashes, pauses, partitions and name conflicts. PORTOLAN_SOAK_MS=600000 extends the idle phase.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { suspicionMinMs } from '../../src/gossip/index.ts';
 import { type Host, namespacesSkipReason, Network } from '../helpers/agents/namespaces.ts';
@@ -8,19 +8,21 @@ import { ConsulPeer, hasProgram, type PeerMember, SerfPeer } from './support/gos
 import { type MemberConfig, OwnMember } from './support/own-member.ts';
 
 const soakMs = Number(process.env['PORTOLAN_SOAK_MS'] ?? 60_000);
-/** Both sides of a split try each other every 30 s, with a chance that depends on how many are gone. */
+/**
+ * After a partition, each side tries to reconnect every 30 s, with a probability that depends on the failed members.
+ */
 const healLimitMs = 300_000;
-/** LAN profile: a member is probed each second, which fails after another second. */
+/** The LAN profile probes one member per second, and a probe fails after one second. */
 const probeMs = 1_000;
-/** Between two looks at what all members see. */
+/** The interval for polling the member lists. */
 const pollMs = 250;
-/** To tell everybody, with room for a busy machine. */
+/** The time for gossip to reach all members, with a margin for a busy machine. */
 const spreadMs = 5_000;
 
-/** Soonest and latest time at which everybody holds a killed member of `n` for failed. */
+/** Returns the earliest and latest time at which all members of a pool of `n` mark a killed member failed. */
 function failureBoundsMs(n: number): readonly [number, number] {
   const minMs = suspicionMinMs(4, n, probeMs);
-  // Two members may be at opposite ends of their rounds; a verdict takes an interval; then the suspicion nobody confirms.
+  // The worst case is two full probe rounds, one interval for the probe to fail, and an unconfirmed suspicion.
   return [minMs, 2 * (n - 1) * probeMs + probeMs + 6 * minMs + spreadMs];
 }
 
@@ -83,7 +85,10 @@ class Machines {
 const enter = (host: Host): readonly string[] => ['nsenter', `--net=${host.netnsPath}`];
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Waits until every observer gives every name this status. @returns how long each name took until the last saw it, ms. */
+/**
+ * Waits until every observer lists every name with this status.
+ * @returns the time until all observers agreed on each name, in ms.
+ */
 async function untilAllSee(
   observers: readonly Observer[],
   names: readonly string[],
@@ -96,7 +101,7 @@ async function untilAllSee(
   await waitUntil(
     () => `all to see ${names.join()} as ${status}: ${seen}`,
     async () => {
-      // Asking serf starts a process: not too often, the members need this machine too.
+      // Each poll of Serf spawns a process, so poll slowly to leave CPU time for the members.
       await sleep(pollMs);
       const lists = await Promise.all(observers.map((observer) => observer.members()));
       const passedMs = Math.round(performance.now() - startMs);
@@ -118,7 +123,7 @@ async function untilAllSee(
 const namesOf = (observers: readonly Observer[]): readonly string[] => observers.map(({ name }) => name);
 const tagsOf = (members: readonly PeerMember[]): unknown =>
   Object.fromEntries(members.map(({ name, tags }) => [name, tags]));
-/** What serf and consul, and what we, write when somebody does not answer. */
+/** Matches the log lines of Serf, Consul and Portolan about an unresponsive member. */
 const suspicion = /Suspect \S+ has failed|Marking \S+ as failed|suspecting a member|marking as failed/;
 
 describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { timeout: 400_000 }, () => {
@@ -162,13 +167,13 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     });
   });
 
-  test('carries user events both ways, once each', async () => {
+  test('delivers user events in both directions exactly once', async () => {
     await own[0]!.ask({ op: 'event', name: 'deploy', payload: 'from portolan' });
     await serfs[1]!.command('event', 'restart', 'from serf');
     await consuls[0]!.request('PUT', 'event/fire/hello', 'from consul');
     const heard = async (member: OwnMember, event: string): Promise<number> =>
       (await member.ask<string[]>({ op: 'events' })).filter((text) => text.startsWith(event)).length;
-    await waitUntil('everybody to hear of all', async () => {
+    await waitUntil('all members to receive all events', async () => {
       for (const { events } of serfs) {
         if (!events.includes('deploy from portolan') || !events.includes('restart from serf')) return false;
       }
@@ -184,14 +189,14 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     for (const { events } of serfs) expect(events.filter((event) => event.startsWith('deploy')).length).toBe(1);
   });
 
-  test('carries queries both ways', async () => {
+  test('delivers queries in both directions', async () => {
     const wanted = ['p1', 'p2', 'p3', 's1', 's2', 's3'];
-    // A question travels by gossip alone and may miss somebody; a second one reaches it.
-    await waitUntil('serf to have all answers', async () => {
+    // Queries spread only by gossip and can miss a member, so retry.
+    await waitUntil('serf to receive all responses', async () => {
       const { Responses } = await serfs[0]!.query('uptime', 'now', '-relay-factor=2');
       return Object.keys(Responses).toSorted().join() === wanted.join() && Responses['p2']!.startsWith('up p2 now');
     });
-    await waitUntil('portolan to have all answers, and the acks of consul too', async () => {
+    await waitUntil('portolan to receive all responses and the acks from consul', async () => {
       const { acks, responses } = await own[0]!.ask<{ acks: string[]; responses: Record<string, string> }>({
         op: 'query',
         name: 'uptime',
@@ -205,14 +210,14 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     });
   });
 
-  test('suspects nobody in peace', { timeout: soakMs + 60_000 }, async () => {
+  test('suspects no member while the pool is idle', { timeout: soakMs + 60_000 }, async () => {
     await sleep(soakMs);
     for (const { name, log } of all()) expect(suspicion.exec(log)?.[0], name).toBeUndefined();
     await untilAllSee(all(), namesOf(all()), 'alive');
     console.log(`gossip between namespaces: ${soakMs / 1_000} s without a suspicion in nine logs`);
   });
 
-  test('holds for failed who is killed, within the bounds of the formula, and takes it back', async () => {
+  test('marks killed members failed within the theoretical bounds, and accepts them again after a restart', async () => {
     const victims = [own[1]!, serfs[1]!, consuls[1]!];
     const rest = without(...victims);
     const [minMs, maxMs] = failureBoundsMs(all().length);
@@ -223,7 +228,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
       expect(ms, name).toBeGreaterThan(minMs - pollMs);
       expect(ms, name).toBeLessThan(maxMs);
     }
-    // Somebody else may have the address, who does not answer for the dead.
+    // A new member at the same address must not acknowledge probes for the dead one.
     const heir = await machines.own('heir', hostOf('p2'));
     await heir.ask({ op: 'join', addresses: [hostOf('s1').address] });
     await untilAllSee(rest, ['heir'], 'alive');
@@ -240,7 +245,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     await untilAllSee(all(), namesOf(all()), 'alive');
   });
 
-  test('does not notice the quick restart of a name, but has its new tags', async () => {
+  test('keeps a quickly restarted member alive and picks up its new tags', async () => {
     await Promise.all([own[2]!.kill(), serfs[2]!.kill()]);
     own[2] = await machines.own('p3', hostOf('p3'), { tags: { role: 'second', from: 'portolan' } });
     serfs[2] = await machines.serf('s3', hostOf('s3'), ['-tag=role=second']);
@@ -258,7 +263,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     });
   });
 
-  test('survives a short freeze, fails a long one and forgives it', async () => {
+  test('tolerates a short pause, marks a long one as failed, and recovers afterwards', async () => {
     const frozen = [own[2]!, serfs[2]!, consuls[2]!];
     const rest = without(...frozen);
     for (const victim of frozen) victim.signal('SIGSTOP');
@@ -273,16 +278,20 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     await untilAllSee(all(), namesOf(all()), 'alive', healLimitMs);
   });
 
-  test('lets only one have a name', async () => {
-    // A real member under a name of ours goes, as does one of ours under a real one's.
+  test('resolves name conflicts', async () => {
+    // A Serf member with a Portolan member's name exits, and so does a Portolan member with a Serf member's name.
     const realTwin = await machines.serf('p1', hostOf('twin1'));
     await realTwin.command('join', hostOf('s1').address, hostOf('p2').address).catch(() => {});
     const ownTwin = await machines.own('s1', hostOf('twin2'));
     await ownTwin.ask({ op: 'join', addresses: [hostOf('s2').address, hostOf('p2').address] }).catch(() => {});
-    // Consul's way is to say so and to go on.
+    // With Consul's settings, the conflict is logged and the member keeps running.
     const quietTwin = await machines.own('c2', hostOf('twin3'), { settings: 'consul' });
     await quietTwin.ask({ op: 'join', addresses: [hostOf('c1').address + ':8301', hostOf('p1').address] });
-    await waitUntil('both twins to go', () => realTwin.hasExited && ownTwin.exitCode === 3, 60_000);
+    await waitUntil(
+      'both members with duplicate names to exit',
+      () => realTwin.hasExited && ownTwin.exitCode === 3,
+      60_000,
+    );
     await sleep(spreadMs);
     expect(quietTwin.exitCode).toBeNull();
     expect(quietTwin.log).toMatch(/conflict/i);
@@ -291,7 +300,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     await untilAllSee(all(), namesOf(all()), 'alive');
   });
 
-  test('splits and is whole again', async () => {
+  test('recovers from a partition', async () => {
     const side = ['p1', 's1', 'c1', 'p2'];
     const left = all().filter(({ name }) => side.includes(name));
     const right = without(...left);
@@ -309,7 +318,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     const took = await untilAllSee(all(), namesOf(all()), 'alive', healLimitMs);
     console.log(`gossip between namespaces: whole again after ${Math.max(...took.values())} ms`);
     await waitUntil(
-      'each side to hear what it missed',
+      'each side to receive the events that it missed',
       async () => {
         const heard = await own[0]!.ask<string[]>({ op: 'events' });
         return heard.includes('dark right') && serfs[2]!.events.includes('dark left');
@@ -318,7 +327,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     );
   });
 
-  test('sees who leaves as left, whoever looks', async () => {
+  test('all members list a member that leaves as left', async () => {
     const leavers = [own[2]!, serfs[2]!, consuls[2]!];
     const rest = without(...leavers);
     const readBefore = rest.map(({ log }) => log.length);
@@ -326,7 +335,8 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     await serfs[2]!.command('leave');
     await consuls[2]!.request('PUT', 'agent/leave').catch(() => {});
     await untilAllSee(rest, namesOf(leavers), 'left');
-    // Not for a moment; of the others' goodbyes some are overtaken by the end they announce.
+    // The Portolan member must never appear as failed. Serf and Consul members sometimes do, because their leave intent
+    // can arrive after the message that they are dead.
     for (const [i, { name, log }] of rest.entries()) {
       expect(log.slice(readBefore[i]), name).not.toMatch(/EventMemberFailed: p3/);
     }
@@ -339,7 +349,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
 });
 
 describe.skipIf(skipReason !== undefined)('an encrypted pool', { timeout: 180_000 }, () => {
-  test('changes its keys by the hand of each kind of member, without a moment of deafness', async () => {
+  test('rotates its keys through each kind of member without interrupting gossip', async () => {
     const machines = new Machines();
     try {
       const keys = [1, 2, 3, 4].map((i) => Buffer.alloc(32, i).toString('base64'));
@@ -355,7 +365,7 @@ describe.skipIf(skipReason !== undefined)('an encrypted pool', { timeout: 180_00
       await own.ask({ op: 'join', addresses: [machines.host('s1').address] });
       await consul.request('PUT', `agent/join/${machines.host('p1').address}:7946`);
       await untilAllSee(all, namesOf(all), 'alive');
-      /** A question about keys is lost now and then like any other; the operator repeats it. */
+      /** Retries a key operation, as an operator would, because its query can be lost like any other. */
       const until = async (what: string, step: () => Promise<unknown>): Promise<void> => {
         let problem: unknown;
         await waitUntil(
@@ -381,7 +391,7 @@ describe.skipIf(skipReason !== undefined)('an encrypted pool', { timeout: 180_00
       await until('install by serf', () => serf.command('keys', `-install=${third}`));
       await until('use by serf', () => serf.command('keys', `-use=${third}`));
       await until('remove by serf', () => serf.command('keys', `-remove=${second}`));
-      // The WAN pool of the server has had no part in this; the key is new to both.
+      // Use a key that is new to both pools, because the server's WAN pool has not seen the earlier rotations.
       const body = JSON.stringify({ Key: fourth });
       await until('install by consul', () => consul.request('POST', 'operator/keyring', body));
       await until('use by consul', () => consul.request('PUT', 'operator/keyring', body));

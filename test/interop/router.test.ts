@@ -1,5 +1,5 @@
-// A client agent's way to servers, against three real servers: named calls, their errors, and what happens to both when
-// servers die, freeze and come back.
+// Tests a client agent's RPC router against three Consul servers: calls, their errors, and the behaviour when servers
+// crash, pause and restart.
 import { getEventListeners, setMaxListeners } from 'node:events';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { NamedCaller } from '../../src/model/index.ts';
@@ -11,10 +11,10 @@ import { RealCluster, type RealMember } from './support/real-cluster.ts';
 const ports = { server: 24_100, http: 24_101, serfLan: 24_102, serfWan: 24_103, dns: 24_104 };
 const addresses = ['127.0.0.101', '127.0.0.102', '127.0.0.103'];
 const local = { Datacenter: 'dc1' } as const;
-/** Longest time in which any call must have ended, whatever happens to servers (ms). */
+/** Every call must finish within this time, regardless of server failures (ms). */
 const callLimitMs = 30_000;
 
-describeWith('three real servers', { consul: realConsul() }, ({ consul }) => {
+describeWith('three Consul servers', { consul: realConsul() }, ({ consul }) => {
   const cluster = new RealCluster(consul, ports);
   let world: RoutedWorld;
   let caller: NamedCaller;
@@ -42,7 +42,7 @@ describeWith('three real servers', { consul: realConsul() }, ({ consul }) => {
     const value = Entries?.[0]?.Value;
     return value ? Buffer.from(value).toString() : undefined;
   };
-  /** Turns to `member` for the next call. */
+  /** Makes the router send the next call to `member`. */
   const turnTo = (member: RealMember): void => {
     for (const { server } of cluster.members) if (server !== member.server) world.router.removeServer(server);
     world.router.addServer(member.server);
@@ -52,7 +52,7 @@ describeWith('three real servers', { consul: realConsul() }, ({ consul }) => {
     const leader = await cluster.leader();
     return cluster.members.find((member) => member !== leader)!;
   };
-  /** What a call ended in. */
+  /** Returns `done` or the error text of a call, and checks its duration. */
   const outcome = async (call: Promise<unknown>): Promise<string> => {
     const startMs = performance.now();
     const text = await call.then(
@@ -75,7 +75,7 @@ describeWith('three real servers', { consul: realConsul() }, ({ consul }) => {
     expect(world.pool.size).toBeLessThanOrEqual(3);
   });
 
-  test('a blocking query wakes for the write, and ends when it is given up', async () => {
+  test('a blocking query returns after a write, and can be aborted', async () => {
     await put('watched', '1');
     const { Index } = await caller.call('KVS.Get', { ...local, Key: 'watched' });
     const waits = { ...local, Key: 'watched', MinQueryIndex: Index, MaxQueryTime: 60e9 };
@@ -88,7 +88,7 @@ describeWith('three real servers', { consul: realConsul() }, ({ consul }) => {
     await expect(given).rejects.toThrow(/^enough$/);
   });
 
-  test('nothing stays behind at a signal that many calls share', async () => {
+  test('calls remove their listeners from a shared abort signal', async () => {
     const { signal } = new AbortController();
     setMaxListeners(50, signal);
     await Promise.all(Array.from({ length: 50 }, () => caller.call('Catalog.ListNodes', local, signal)));
@@ -96,7 +96,7 @@ describeWith('three real servers', { consul: realConsul() }, ({ consul }) => {
     expect(world.pool.size).toBeLessThanOrEqual(3);
   });
 
-  test('tells what servers refuse, in their words', async () => {
+  test('passes on the error texts of the servers', async () => {
     await expect(caller.call('Catalog.ListNodes', { Datacenter: 'dc9' })).rejects.toThrow(
       /^rpc error making call: (rpc error making call: )?No path to datacenter$/,
     );
@@ -109,7 +109,7 @@ describeWith('three real servers', { consul: realConsul() }, ({ consul }) => {
     await expect(caller.call('PreparedQuery.Execute', unknown as never)).rejects.toThrow(/Query not found$/);
   });
 
-  test('does not let through what would end a server', async () => {
+  test('rejects requests that would crash a Consul server', async () => {
     await expect(caller.call('Coordinate.Update', { ...local, Node: 'x', Coord: null })).rejects.toThrow('Coord');
     const crash = { ...local, Node: 'x', Address: '10.0.0.1', Checks: [null] } as never;
     await expect(caller.call('Catalog.Register', crash)).rejects.toThrow('null');
@@ -132,7 +132,7 @@ describeWith('three real servers', { consul: realConsul() }, ({ consul }) => {
     ).rejects.toThrow('failed to decompress snapshot');
   });
 
-  test('the death of the leader costs no read, and no watch', async () => {
+  test('reads and blocking queries survive a crash of the leader', async () => {
     const leader = await cluster.leader();
     turnTo(await follower());
     await put('during', 'before');
@@ -147,7 +147,7 @@ describeWith('three real servers', { consul: realConsul() }, ({ consul }) => {
     await cluster.ready(leader);
   });
 
-  test('the death of the server it turns to costs no read, and no watch', async () => {
+  test('reads and blocking queries survive a crash of the current server', async () => {
     const victim = await follower();
     turnTo(victim);
     await put('own', 'before');
@@ -162,7 +162,7 @@ describeWith('three real servers', { consul: realConsul() }, ({ consul }) => {
     await cluster.ready(victim);
   });
 
-  test('a frozen server is left for another', async () => {
+  test('fails over from a frozen server', async () => {
     const victim = await follower();
     turnTo(victim);
     await put('frozen', 'before');
@@ -177,7 +177,7 @@ describeWith('three real servers', { consul: realConsul() }, ({ consul }) => {
     await cluster.ready(victim);
   });
 
-  test('without any server calls end with an error, and work again when servers are back', async () => {
+  test('calls fail while all servers are down, and succeed after they restart', async () => {
     await put('all', 'before');
     const { Index } = await caller.call('KVS.Get', { ...local, Key: 'all' });
     const blocked = outcome(caller.call('KVS.Get', { ...local, Key: 'all', MinQueryIndex: Index, MaxQueryTime: 25e9 }));
@@ -195,7 +195,7 @@ describeWith('three real servers', { consul: realConsul() }, ({ consul }) => {
     expect(world.pool.size).toBeLessThanOrEqual(3);
   });
 
-  test('counts tries and failures', async () => {
+  test('counts attempts and failures', async () => {
     const counted = (): readonly number[] =>
       ['client.rpc', 'client.rpc.failed'].map((name) => world.counts.get(name) ?? 0);
     await get('counted');

@@ -1,5 +1,5 @@
-// The real Consul server answers our side of port 8300: single connections, multiplexed ones, blocking queries, errors,
-// snapshots, and TLS in each of its modes.
+// Tests Portolan's RPC client against a Consul server on the server port: plain and multiplexed connections, blocking
+// queries, errors, snapshots and every TLS mode.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -34,7 +34,7 @@ import { RealCluster } from './support/real-cluster.ts';
 const clock = new SystemClock();
 const network = new TcpNetwork();
 const dial = createRpcDialer({ network, tls: null });
-/** Names no method of a server. */
+/** The shape for methods that do not exist on the server. */
 const raw: Shape<unknown> = {
   write: (writer: MsgpackWriter) => writer.mapHeader(0),
   read: (reader) => reader.skip(),
@@ -49,7 +49,7 @@ const shapes = {
 };
 const local = { Datacenter: 'dc1' } as const;
 
-describeWith('a real server', { consul: realConsul() }, ({ consul }) => {
+describeWith('a Consul server', { consul: realConsul() }, ({ consul }) => {
   const server: RpcServerAddress = { name: 'real', datacenter: 'dc1', address: '127.0.0.81', port: 23_300 };
   const directory = mkdtempSync(join(tmpdir(), 'portolan-rpc-'));
   let program: Program;
@@ -78,27 +78,27 @@ describeWith('a real server', { consul: realConsul() }, ({ consul }) => {
     rmSync(directory, { recursive: true, force: true });
   });
 
-  test('answers Status calls', async () => {
+  test('responds to Status calls', async () => {
     const leader = `${server.address}:${server.port}`;
     expect(await client.call(server, 'Status.Ping', {})).toBeNull();
     expect(await client.call(server, 'Status.Leader', local)).toBe(leader);
     expect(await client.call(server, 'Status.Peers', local)).toEqual([leader]);
   });
 
-  test('answers without multiplexing too', async () => {
+  test('responds without multiplexing', async () => {
     const stream = await dial(server, selectors.rpc);
     const method = { name: 'Status.Peers', ...callShapes['Status.Peers'] };
     expect(await callOnce(stream, method, local, { clock })).toEqual([`${server.address}:${server.port}`]);
   });
 
-  test('takes a registration and lists it', async () => {
+  test('accepts a registration and lists it', async () => {
     await client.call(server, 'Catalog.Register', {
       ...local,
       Node: 'outside',
       Address: '10.0.0.1',
       Service: { Service: 'web', ID: 'web-1', Port: 80, Tags: ['a', 'b'] },
     } as never);
-    // Just elected, the leader may not have registered itself yet.
+    // A newly elected leader may not have registered itself yet.
     const reply = await waitUntil('both services', async () => {
       const listed = await client.call(server, 'Catalog.ListServices', local);
       return listed.Services.size === 2 ? listed : undefined;
@@ -110,7 +110,7 @@ describeWith('a real server', { consul: realConsul() }, ({ consul }) => {
     expect(reply.KnownLeader).toBe(true);
   });
 
-  test('keeps bytes and 64 bits of flags exactly', async () => {
+  test('preserves binary keys, values and 64-bit flags', async () => {
     const pair = { Key: 'b\xff\xfe/key', Flags: 2n ** 64n - 1n, Value: Uint8Array.of(0, 1, 0xff) };
     const applied = await client.call(server, 'KVS.Apply', { ...local, Op: 'set', DirEnt: pair } as never);
     expect(applied).toBe(false);
@@ -118,7 +118,7 @@ describeWith('a real server', { consul: realConsul() }, ({ consul }) => {
     expect(Entries).toMatchObject([pair]);
   });
 
-  test('carries values larger than the window both ways', async () => {
+  test('transfers values larger than the yamux window in both directions', async () => {
     const Value = new Uint8Array(400_000).map((_, at) => at % 251);
     const DirEnt = { Key: 'large', Flags: 0n, Value };
     await client.call(server, 'KVS.Apply', { ...local, Op: 'set', DirEnt } as never);
@@ -129,7 +129,7 @@ describeWith('a real server', { consul: realConsul() }, ({ consul }) => {
     expect(pool.size).toBe(1);
   });
 
-  test('holds a blocking query until the write, while other calls pass', async () => {
+  test('holds a blocking query until a write, while other calls proceed', async () => {
     const key = { ...local, Key: 'watched' };
     const before = await client.call(server, 'KVS.Get', key);
     const waits = { ...key, MinQueryIndex: before.Index, MaxQueryTime: 30e9 };
@@ -142,7 +142,7 @@ describeWith('a real server', { consul: realConsul() }, ({ consul }) => {
     expect(after.Entries).toHaveLength(1);
   });
 
-  test('forgets a blocking query that its caller gave up', async () => {
+  test('keeps the connection usable after a blocking query times out or is aborted', async () => {
     const { Index } = await client.call(server, 'Catalog.ListNodes', local);
     const abort = new AbortController();
     const waits = { ...local, MinQueryIndex: Index + 1_000_000, MaxQueryTime: 60e9 };
@@ -159,7 +159,7 @@ describeWith('a real server', { consul: realConsul() }, ({ consul }) => {
     ['Status.Nonsense', "rpc: can't find method Status.Nonsense"],
     ['Nonsense.Ping', "rpc: can't find service Nonsense.Ping"],
     ['Nonsense', 'rpc: service/method request ill-formed: Nonsense'],
-  ] as const)('refuses %s, and the connection lives on', async (method, text) => {
+  ] as const)('rejects %s and keeps the connection open', async (method, text) => {
     const error = await client.call(server, method, {}).then(
       () => undefined,
       (problem: unknown) => problem,
@@ -170,13 +170,13 @@ describeWith('a real server', { consul: realConsul() }, ({ consul }) => {
     expect(pool.size).toBe(1);
   });
 
-  test('tells application errors', async () => {
+  test('returns application errors', async () => {
     const elsewhere = client.call(server, 'Catalog.ListNodes', { Datacenter: 'dc9' });
     await expect(elsewhere).rejects.toThrow('rpc error making call: No path to datacenter');
     await expect(client.call(server, 'Catalog.Deregister', local as never)).rejects.toThrow('Must provide node');
   });
 
-  test('serves hundreds of calls at once over one connection', async () => {
+  test('serves hundreds of concurrent calls over one connection', async () => {
     const calls = Array.from({ length: 500 }, (_, at) =>
       at % 2 === 0 ? client.call(server, 'Catalog.ListServices', local) : client.call(server, 'Status.Leader', local),
     );
@@ -186,9 +186,9 @@ describeWith('a real server', { consul: realConsul() }, ({ consul }) => {
     expect(pool.size).toBe(1);
   });
 
-  test('keeps a session alive in which nothing is asked, by pings', async () => {
+  test('keeps a session open whose streams are closed without a request', async () => {
     const session = new YamuxSession(await dial(server, selectors.multiplex), { clock, role: 'client' });
-    // Opened and closed without a byte: the real server would close the connection for it.
+    // Consul would close the connection if it saw these streams, which are opened and closed without data.
     session.open().end();
     session.open().destroy();
     const quiet = createRpcClient({ pool, shapes, clock });
@@ -227,15 +227,15 @@ describeWith('a real server', { consul: realConsul() }, ({ consul }) => {
     await expect(broken).rejects.toThrow('failed to decompress snapshot: gzip: invalid header');
   });
 
-  test('says what is wrong when nobody listens', async () => {
-    const nobody = { ...server, name: 'nobody', port: 23_399 };
+  test('reports a refused connection', async () => {
+    const nobody = { ...server, name: 'unreachable', port: 23_399 };
     await expect(client.call(nobody, 'Status.Ping', {})).rejects.toThrow(
       /^rpc error getting client: failed to get conn: dial tcp 127\.0\.0\.81:23399: connect: connection refused$/,
     );
   });
 });
 
-/** What a server demands and what a client brings; `works` says whether they get along. */
+/** Combinations of server settings and client credentials. `works` is true if the call must succeed. */
 const modes: readonly {
   readonly name: string;
   readonly server: Readonly<Record<string, boolean>>;
@@ -243,16 +243,26 @@ const modes: readonly {
   readonly checkName?: boolean;
   readonly works: boolean;
 }[] = [
-  { name: 'plain, where TLS is offered', server: {}, client: 'plain', works: true },
+  { name: 'plaintext to a server that offers TLS', server: {}, client: 'plain', works: true },
   { name: 'TLS without a certificate', server: {}, client: 'no certificate', works: true },
-  { name: 'TLS and the name of the server', server: {}, client: 'no certificate', checkName: true, works: true },
-  { name: 'plain, where TLS is demanded', server: { verify_incoming: true }, client: 'plain', works: false },
-  { name: 'no certificate, where one is', server: { verify_incoming: true }, client: 'no certificate', works: false },
-  { name: 'a foreign certificate', server: { verify_incoming: true }, client: 'foreign certificate', works: false },
-  { name: 'the right certificate', server: { verify_incoming: true }, client: 'certificate', works: true },
+  { name: 'TLS with server name verification', server: {}, client: 'no certificate', checkName: true, works: true },
+  { name: 'plaintext to a server that requires TLS', server: { verify_incoming: true }, client: 'plain', works: false },
+  {
+    name: 'no certificate for a server that requires one',
+    server: { verify_incoming: true },
+    client: 'no certificate',
+    works: false,
+  },
+  {
+    name: 'a certificate from another CA',
+    server: { verify_incoming: true },
+    client: 'foreign certificate',
+    works: false,
+  },
+  { name: 'a valid certificate', server: { verify_incoming: true }, client: 'certificate', works: true },
 ];
 
-describeWith('a real server with TLS', { consul: realConsul() }, ({ consul }) => {
+describeWith('a Consul server with TLS', { consul: realConsul() }, ({ consul }) => {
   const directory = mkdtempSync(join(tmpdir(), 'portolan-rpc-tls-'));
   const authority = tlsFiles(consul, join(directory, 'ours'));
   const stranger = tlsFiles(consul, join(directory, 'theirs'));
@@ -323,7 +333,7 @@ describeWith('a real server with TLS', { consul: realConsul() }, ({ consul }) =>
         if (!works) await expect(call).rejects.toBeInstanceOf(RpcError);
         else {
           expect(await call).toBe(`127.0.0.82:${address.port}`);
-          // A snapshot needs one half of the TLS connection to end before the other.
+          // A snapshot needs a half-close of the TLS connection.
           const saved = await requestSnapshot(
             await dialer(address, selectors.snapshot),
             { ...local, Op: snapshotOps.save },
@@ -337,7 +347,7 @@ describeWith('a real server with TLS', { consul: realConsul() }, ({ consul }) =>
       },
     );
 
-    test('another authority or another name is refused by us', async () => {
+    test('the client rejects a server with the wrong CA or name', async () => {
       for (const { ca, datacenter } of [
         { ca: stranger.ca, datacenter: 'dc1' },
         { ca: authority.ca, datacenter: 'dc2' },
@@ -355,7 +365,7 @@ describeWith('a real server with TLS', { consul: realConsul() }, ({ consul }) =>
   });
 });
 
-describeWith('three real servers with TLS', { consul: realConsul() }, ({ consul }) => {
+describeWith('three Consul servers with TLS', { consul: realConsul() }, ({ consul }) => {
   const directory = mkdtempSync(join(tmpdir(), 'portolan-rpc-follower-'));
   const files = tlsFiles(consul, directory);
   const ports = { server: 23_320, http: 23_321, serfLan: 23_322, serfWan: 23_323, dns: 23_324 };
@@ -382,14 +392,14 @@ describeWith('three real servers with TLS', { consul: realConsul() }, ({ consul 
       const { archive } = await requestSnapshot(stream, { ...local, Op: snapshotOps.save }, { clock });
       const pieces: Uint8Array[] = [];
       for await (const piece of archive) pieces.push(piece);
-      // Unpacks only what has come to its end.
+      // Decompression fails if the archive is truncated.
       expect(gunzipSync(Buffer.concat(pieces)).includes('SHA256SUMS')).toBe(true);
       return pieces;
     };
     const leader = await cluster.leader();
     for (let round = 0; round < 200; round++) await save(leader.server);
     for (const { server } of cluster.members) {
-      // Between real servers an answer is lost now and then, for what the one sends at its end the other leaves unread.
+      // Consul servers sometimes lose a forwarded response, because one closes without reading the other's final bytes.
       const archive = await waitUntil('a snapshot', () =>
         save(server).catch((error: unknown) => {
           expect(String(error)).toMatch(
@@ -404,7 +414,7 @@ describeWith('three real servers with TLS', { consul: realConsul() }, ({ consul 
   });
 });
 
-describeWith('our server with TLS', { consul: realConsul() }, ({ consul }) => {
+describeWith('the Portolan RPC server with TLS', { consul: realConsul() }, ({ consul }) => {
   const directory = mkdtempSync(join(tmpdir(), 'portolan-rpc-own-'));
   const files = tlsFiles(consul, directory);
   const clientIdentity = { ca: files.ca, cert: files.clientCert, key: files.clientKey };
@@ -453,7 +463,7 @@ describeWith('our server with TLS', { consul: realConsul() }, ({ consul }) => {
     await close();
   });
 
-  test('gives a client without a certificate the insecure door, whatever it demands elsewhere', async () => {
+  test('accepts a client without a certificate on the insecure endpoint, even with verify_incoming', async () => {
     const { address, close } = await serve(true);
     const stream = await createRpcDialer({ network, tls: connector(bare) })(address, selectors.insecure);
     const method = { name: 'Status.Leader', ...callShapes['Status.Leader'] };
@@ -461,7 +471,7 @@ describeWith('our server with TLS', { consul: realConsul() }, ({ consul }) => {
     await close();
   });
 
-  test('knows by ALPN what a connection carries', async () => {
+  test('selects the protocol of a connection by ALPN', async () => {
     const { address, close } = await serve(false);
     const connection = await network.connect(address, { timeoutMs: 5_000 });
     const { client } = connector(clientIdentity);
@@ -472,7 +482,7 @@ describeWith('our server with TLS', { consul: realConsul() }, ({ consul }) => {
   });
 });
 
-/** An authority, a server of dc1 and a client, made by the peer's own tool. */
+/** Creates a CA and certificates for a dc1 server and client with Consul's CLI. */
 function tlsFiles(consul: string, directory: string) {
   mkdirSync(directory, { recursive: true });
   for (const args of [

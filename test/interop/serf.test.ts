@@ -1,4 +1,4 @@
-// Portolan's serf among real members: Serf 0.9.4 and Consul 1.8.7, each on a loopback address of its own.
+// Tests Portolan's Serf implementation in a pool with Serf 0.9.4 and Consul 1.8.7, each on its own loopback address.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -24,13 +24,13 @@ import { waitUntil } from '../helpers/wait.ts';
 import { ConsulPeer, hasProgram, type PeerMember, SerfPeer } from './support/gossip-peers.ts';
 
 /**
- * When two halves of a pool meet, one member tells each half of the other, and gossip misses somebody in two of three
- * cases; who was missed learns it by the next exchange of all that is known, every 30 s from 30…60 s after a start (ms).
+ * When two halves of a pool merge, gossip misses at least one member in two of three cases. That member catches up in
+ * the next push/pull, which runs every 30 s, beginning 30 to 60 s after its start (ms).
  */
 const exchangeMs = 120_000;
-/** A failure is known after at most six times the shortest suspicion, and the probes before it (ms). */
+/** A failure is detected after the probes and at most six times the minimum suspicion timeout (ms). */
 const failureMs = 60_000;
-/** How long the pool is watched in peace (ms); ten minutes before a release. */
+/** The duration of the idle phase (ms). Use ten minutes before a release. */
 const soakMs = Number(process.env['PORTOLAN_SOAK_MS'] ?? 15_000);
 const statusNames: Readonly<Record<number, string>> = Object.fromEntries(
   Object.entries(memberStatus).map(([name, number]) => [number, name]),
@@ -158,19 +158,23 @@ describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('a
     expect((await own[2]!.serf.join(['127.0.41.1', '127.0.41.2'], false)).errors).toEqual([]);
   });
 
-  test('shows all nine alive to everybody, with equal tags', { timeout: exchangeMs + 10_000 }, async () => {
-    await untilAllSee(
-      all,
-      all.map(({ name }) => name),
-      'alive',
-      exchangeMs,
-    );
-    const wanted = byName(await serfs[0]!.members());
-    expect(Object.keys(wanted).length).toBe(9);
-    for (const observer of all) expect(byName(await observer.members()), observer.name).toEqual(wanted);
-  });
+  test(
+    'lists all nine members as alive with equal tags on every member',
+    { timeout: exchangeMs + 10_000 },
+    async () => {
+      await untilAllSee(
+        all,
+        all.map(({ name }) => name),
+        'alive',
+        exchangeMs,
+      );
+      const wanted = byName(await serfs[0]!.members());
+      expect(Object.keys(wanted).length).toBe(9);
+      for (const observer of all) expect(byName(await observer.members()), observer.name).toEqual(wanted);
+    },
+  );
 
-  test('carries user events both ways', { timeout: 4 * exchangeMs }, async () => {
+  test('delivers user events in both directions', { timeout: 4 * exchangeMs }, async () => {
     own[0]!.serf.userEvent('deploy', bytes('from portolan'), false);
     await waitUntil(
       'serf to deliver the event',
@@ -200,7 +204,7 @@ describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('a
     );
     await consuls[0]!.request('PUT', 'event/fire/back');
     await waitUntil(
-      'portolan to hear the event of consul',
+      'portolan to receive the event from consul',
       () => own.every(({ events }) => events.some((e) => e.type === 'user' && e.name === 'consul:event:back')),
       exchangeMs,
     );
@@ -209,15 +213,15 @@ describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('a
     }
   });
 
-  test('carries queries both ways, with acks, filters and relays', async () => {
-    // A question travels by gossip alone and may miss somebody; a second one reaches it.
+  test('delivers queries in both directions, with acks, filters and relays', async () => {
+    // Queries spread only by gossip and can miss a member, so retry.
     const isSame = (names: readonly string[], wanted: readonly string[]): boolean =>
       names.toSorted().join() === wanted.join();
-    await waitUntil('serf to have its answers', async () => {
+    await waitUntil('serf to receive its responses', async () => {
       const asked = await serfs[0]!.query('uptime', 'now', '-relay-factor=1', '-node=p1', '-node=p2', '-node=s2');
       return isSame(Object.keys(asked.Responses), ['p1', 'p2', 's2']);
     });
-    await waitUntil('portolan to have its answers', async () => {
+    await waitUntil('portolan to receive its responses', async () => {
       const handle = own[0]!.serf.query('uptime', bytes('now'), {
         wantsAcks: true,
         relayFactor: 2,
@@ -230,13 +234,13 @@ describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('a
     });
   });
 
-  test('suspects nobody for a while', { timeout: soakMs + 10_000 }, async () => {
+  test('suspects no member while the pool is idle', { timeout: soakMs + 10_000 }, async () => {
     await new Promise((resolve) => setTimeout(resolve, soakMs));
     for (const { log } of [...serfs, ...consuls]) expect(log).not.toMatch(/Suspect p\d|Marking p\d as failed/);
     for (const { lines } of own) expect(lines.filter((line) => /suspect (s|c)\d/i.test(line))).toEqual([]);
   });
 
-  test('sees who leaves as left', { timeout: 3 * failureMs }, async () => {
+  test('lists members that leave as left', { timeout: 3 * failureMs }, async () => {
     const rest = all.filter(({ name }) => !['p3', 's3', 'c3'].includes(name));
     await own[2]!.serf.leave();
     await own[2]!.serf.shutdown();
@@ -246,7 +250,7 @@ describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('a
     await untilAllSee(rest, ['s3', 'c3'], 'left', failureMs);
   });
 
-  test('sees who is killed as failed, and as left when forced', { timeout: 4 * failureMs }, async () => {
+  test('lists killed members as failed, and as left after force-leave', { timeout: 4 * failureMs }, async () => {
     const rest = all.filter(({ name }) => ['p1', 's1', 'c1'].includes(name));
     await own[1]!.serf.shutdown();
     await serfs[1]!.kill();
@@ -281,9 +285,9 @@ describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('a
     expect(await own.serf.keys.use(second)).toMatchObject({ error: null });
     expect(await own.serf.keys.remove(first)).toMatchObject({ error: null });
     expect([...(await own.serf.keys.list()).keys]).toEqual([[second, 2]]);
-    // The WAN pool of the server has the first key still, and answers for itself.
+    // The server's WAN pool still has the first key, and responds separately.
     await consul.request('POST', 'operator/keyring', JSON.stringify({ Key: third }));
-    await waitUntil('the key of consul on our ring', () => keyring.keys.length === 2);
+    await waitUntil('the key from consul to be in the keyring', () => keyring.keys.length === 2);
     const listed = await own.serf.keys.list();
     expect(listed.error).toBeNull();
     expect(listed.keys.get(third)).toBe(2);

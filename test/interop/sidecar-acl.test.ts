@@ -1,6 +1,6 @@
-// Portolan clients beside real ones under servers that deny by default, with TLS and encrypted gossip: each registers
-// with the token that it was given, what is refused is refused in the same words, and told once. For PORTOLAN_SERVERS,
-// PORTOLAN_SERVER_COUNT and PORTOLAN_PEERS see support/sidecar.ts.
+// Compares Portolan and Consul clients of servers with default-deny ACLs, TLS and encrypted gossip. Each client
+// registers with the given token, denials have the same text, and each denial is logged once. See support/sidecar.ts
+// for PORTOLAN_SERVERS, PORTOLAN_SERVER_COUNT and PORTOLAN_PEERS.
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
@@ -28,7 +28,7 @@ import {
 const webToken = '00000000-0000-4000-8000-000000000003';
 const asMaster = withToken(masterToken);
 const asWeb = withToken(webToken);
-/** Refusals are told at once; a repetition would come with the next partial sync (ms). */
+/** How long to watch for a repeated denial, which would be logged at the next partial sync (ms). */
 const quietMs = 10_000;
 
 const needs = clusterNeeds('interop: sidecar-acl');
@@ -75,7 +75,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         { name: 'agents', secret: agentToken, rules: agentRules },
         { name: 'web', secret: webToken, rules: webRules },
       ]);
-      // A file's definition is not vetted when it is read: the servers refuse it.
+      // The agent does not check the token of a service from a file, so the servers reject it.
       const config = { services: [{ name: 'forbidden', port: 1, token: webToken }] };
       cluster.add({ name: 'p1', kind: kinds.clients, server: false, config });
       cluster.add({ name: 'r1', kind: 'consul', server: false, config });
@@ -86,7 +86,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
       await cluster?.close();
     });
 
-    test('each registers with the token that it was given', async () => {
+    test('each client registers with the token of the request', async () => {
       for (const client of cluster.clients) {
         await client.put('/v1/agent/service/register', { Name: 'web', Port: 80 }, asWeb);
         await waitUntil(
@@ -115,14 +115,14 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
       ['PUT', '/v1/agent/service/deregister/web', ''],
       ['PUT', '/v1/event/fire/any', ''],
       ['GET', '/v1/acl/token/self', webToken],
-    ])('%s %s with token "%s" is answered alike', async (method, path, token) => {
+    ])('%s %s with token "%s" gets the same response', async (method, path, token) => {
       const [ours, real] = await Promise.all(
         cluster.clients.map(async (client) => {
           const { status, text } = await client.request(method, path, {
             ...withToken(token),
             ...(method === 'PUT' ? { body: 'x' } : {}),
           });
-          // One more for each server that passes it on.
+          // Each server that forwards the call adds this prefix.
           const plain = text.replaceAll(/(rpc error making call: ){1,2}/g, '$1');
           return { status, text: status === 200 ? '' : plain };
         }),
@@ -130,7 +130,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
       expect(ours).toEqual(real);
     });
 
-    test('what the servers refuse is told once, and not again at every change', async () => {
+    test('a denied registration is logged once, not at every change', async () => {
       const [p1, r1] = cluster.clients as [Member, Member];
       const refusals = (client: Member): readonly string[] =>
         client.log
@@ -138,7 +138,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
           .filter((text) => /\[WARN\].*Service registration blocked by ACLs: service=forbidden/.test(text));
       for (const client of [p1, r1]) {
         await waitUntil(
-          () => `the refusal\n${client.logTail}`,
+          () => `the denial to be logged\n${client.logTail}`,
           () => refusals(client).length > 0,
           recoveryLimitMs,
         );

@@ -1,7 +1,7 @@
-// A Portolan client and a real one side by side under the same servers, with the same services, checks, users and
-// tokens: the servers are asked as often by either, method by method. PORTOLAN_SIDE_BY_SIDE_S lengthens the run, the
-// timers that can be set are short, so that a quarter of an hour has as many checks, late outputs and expired tokens as
-// a day. For PORTOLAN_SERVERS, PORTOLAN_SERVER_COUNT and PORTOLAN_PEERS see support/sidecar.ts.
+// Runs a Portolan and a Consul client against the same servers, with the same services, checks, requests and tokens.
+// Both must make about the same number of RPC calls per method. PORTOLAN_SIDE_BY_SIDE_S extends the run. The
+// configurable timers are short, so that 15 minutes have as many checks, deferred outputs and token expirations as a
+// normal day. See support/sidecar.ts for PORTOLAN_SERVERS, PORTOLAN_SERVER_COUNT and PORTOLAN_PEERS.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { clusterNeeds } from '../chaos/support/cluster-kind.ts';
 import { Cluster, type Member } from '../helpers/agents/cluster.ts';
@@ -23,11 +23,11 @@ import {
 } from './support/sidecar.ts';
 
 const sideBySideS = countFrom('PORTOLAN_SIDE_BY_SIDE_S', 20);
-/** Between two rounds of the same requests to both (ms). */
+/** The interval between rounds of identical requests to both clients (ms). */
 const roundMs = 500;
-/** How far the calls of one method may be apart … */
+/** The allowed relative difference in the call count of one method. */
 const callsApartShare = 0.1;
-/** … and how many calls are no difference: each has timers of its own, whose last turn one has had and the other not. */
+/** This many calls of difference are always allowed, because the timers of the two clients are not in phase. */
 const callsApartMax = 3;
 
 const userToken = '00000000-0000-4000-8000-000000000003';
@@ -41,7 +41,7 @@ type Counts = Readonly<Record<string, number>>;
 const needs = clusterNeeds('interop: sidecar-calls');
 
 describe.skipIf(needs === undefined).each(sidecarCases)(
-  '$clients client beside a real one, under $servers servers',
+  '$clients client next to a Consul client, with $servers servers',
   (kinds) => {
     const counters: RpcCounter[] = [];
     let cluster: Cluster;
@@ -54,11 +54,13 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         consul: needs!.consul,
         config: {
           enable_script_checks: true,
-          // A leader that is slow to answer is none that is gone: an election would be seen by the one that asks.
+          // Avoid elections when the leader is slow, because they would cause extra calls on whichever client is
+          // calling.
           performance: { raft_multiplier: 5 },
-          // Below the interval of the checks whose output changes: each output is sent, late.
+          // This is shorter than the interval of the checks whose output changes, so every output is sent after a
+          // delay.
           check_update_interval: '1s',
-          // A token expires between two rounds, never at the same time as one.
+          // With this TTL, a token expires between two rounds and never during one.
           acl: { ...aclSettings(false), token_ttl: '1750ms', policy_ttl: '1750ms', role_ttl: '1750ms' },
         },
         serverConfig: { bootstrap_expect: serverCount, acl: aclSettings(true) },
@@ -89,7 +91,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
 
     const same = { Name: 'same', Port: 1, Check: { CheckID: 'alive', TTL: '1h', Status: 'passing' } };
 
-    /** What users ask of an agent all the time, and now and then. */
+    /** Sends one round of typical requests. Some are sent only in certain rounds. */
     const ask = async (client: Member, round: number): Promise<void> => {
       await client.put(`/v1/kv/busy/${client.name}`, String(round), asUser);
       await client.request('GET', '/v1/kv/busy/none', asUser);
@@ -103,7 +105,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
       await client.dns('busy-2.service.consul', 'SRV');
       await client.put(`/v1/agent/check/pass/alive?note=${Math.floor(round / 10)}`, undefined, asUser);
       if (round % 10 === 0) await register(client, { Name: 'turns', Tags: [String(round)] });
-      // When no output waits to be sent: the real one would send it once more after the registration that carries it.
+      // Register only when no output is deferred. Consul would send that output again after the registration.
       if (round % 10 === 5) await register(client, same);
       if (round % 20 === 0) {
         await client.put('/v1/event/fire/busy', 'x', asUser);
@@ -116,7 +118,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
     };
 
     test(
-      `the servers are asked as often as by a real client (${sideBySideS} s)`,
+      `makes as many RPC calls as a Consul client (${sideBySideS} s)`,
       { timeout: (sideBySideS + 120) * 1000 },
       async () => {
         const pair = cluster.clients;
@@ -140,7 +142,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
             (path) => new Watch(client, path, userToken),
           ),
         );
-        // First outputs are sent at once.
+        // Wait for the first check outputs, which are sent immediately.
         await pause(5_000);
         for (const counter of counters) counter.reset();
         const startMs = performance.now();
@@ -158,7 +160,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
           return Math.abs(our - their) > Math.max(callsApartMax, their * callsApartShare);
         });
         expect(apart).toEqual([]);
-        // Everything was seen.
+        // Check that the counter saw each kind of call.
         for (const method of [
           'Catalog.Register',
           'Catalog.Deregister',

@@ -1,6 +1,6 @@
-// Portolan clients beside real ones, under the same servers: what one registers the others see, the same command gives
-// the same output at each, and outages of the servers are ridden out alike. For PORTOLAN_SERVERS, PORTOLAN_SERVER_COUNT
-// and PORTOLAN_PEERS see support/sidecar.ts.
+// Compares Portolan and Consul clients of the same servers. Registrations must be visible everywhere, commands must
+// give the same output, and both must handle server outages alike. See support/sidecar.ts for PORTOLAN_SERVERS,
+// PORTOLAN_SERVER_COUNT and PORTOLAN_PEERS.
 import type { ChildProcess } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,15 +22,15 @@ import {
   Watch,
 } from './support/sidecar.ts';
 
-/** Local answers need nobody; this is a hang, not a delay (ms). */
+/** Local endpoints need no server, so a request that takes this long is hanging (ms). */
 const localLimitMs = 5_000;
-/** A real agent answers a registration when its servers have it, or have failed over and over. */
+/** A Consul agent responds to a registration only after the servers have stored it or all retries have failed. */
 const held = { timeoutMs: 120_000 };
 /** Coordinates are first sent after up to 30 s, and written 5 s later (ms). */
 const coordinateLimitMs = 90_000;
-/** Two commands, one after the other (ms). */
+/** The timeout for two consecutive commands (ms). */
 const commandLimitMs = 120_000;
-/** `docker rm -f` to the answer of another host's DNS (ms). */
+/** The limit from `docker rm -f` until another host's DNS reflects the removal (ms). */
 const removalLimitMs = 1_000;
 
 const needs = clusterNeeds('interop: sidecar');
@@ -53,7 +53,7 @@ interface LocalCheck {
 }
 
 describe.skipIf(needs === undefined).each(sidecarCases)(
-  '$clients clients beside real ones under $servers servers',
+  '$clients clients next to Consul clients, with $servers servers',
   (kinds) => {
     let cluster: Cluster;
     let engine: TestEngine | undefined;
@@ -70,13 +70,13 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         config,
         serverConfig: {
           bootstrap_expect: serverCount,
-          // A new leader may throw out a server that is just coming back, which kept a real agent’s list from becoming whole.
+          // A new leader could remove a restarting server, which left the member list of a Consul agent incomplete.
           autopilot: { cleanup_dead_servers: false },
         },
       });
       for (const name of serverNames) cluster.add({ name, kind: kinds.servers, server: true });
       if (kinds.clients === 'portolan' && engineSkipReason() === undefined) engine = await startEngine();
-      // Where published ports are reached cannot be told when the tests themselves run in a container.
+      // The address of published ports cannot be detected when the tests themselves run in a container.
       const registrator = { enabled: true, docker_hosts: [engine?.host], ip: '192.0.2.80' };
       const docker = engine === undefined ? {} : { registrator };
       p1 = cluster.add({ name: 'p1', kind: kinds.clients, server: false, config: docker });
@@ -97,7 +97,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
       return found.map(({ Node, ServiceID }) => `${Node} ${ServiceID}`).toSorted();
     };
 
-    test('a service registered anywhere is seen everywhere, and its checks with it', async () => {
+    test('a service and its checks are visible on every agent, wherever they are registered', async () => {
       for (const client of clients) {
         await client.put('/v1/agent/service/register', {
           Name: 'seen',
@@ -110,12 +110,12 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
       const addresses = clients.map(({ address }) => address).toSorted();
       for (const member of cluster.members) {
         await waitUntil(
-          () => `${member.name} to know every instance`,
+          () => `${member.name} to list every instance`,
           async () => (await serviceNodes(member, 'seen')).join() === all.join(),
           syncLimitMs,
         );
         const answers = await member.dns('seen.service.consul', 'A');
-        // UDP answers carry three of them.
+        // A UDP response contains three of the instances.
         expect(answers).toHaveLength(3);
         for (const answer of answers) expect(addresses).toContain('data' in answer ? answer.data : '');
       }
@@ -123,7 +123,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
       await r1.put('/v1/agent/check/fail/alive-r1?note=broken');
       for (const member of cluster.members) {
         await waitUntil(
-          () => `${member.name} to know who is well`,
+          () => `${member.name} to list only the healthy instances`,
           async () => {
             const well = await member.get<{ Node: { Node: string } }[]>('/v1/health/service/seen?passing');
             return (
@@ -183,7 +183,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         }
         return found;
       };
-      /** The same record wherever it is: without the node's own names, and without moments. */
+      /** Removes node-specific values and indexes from an entry. */
       const plain = (entry: unknown, client: Member): unknown =>
         JSON.parse(
           JSON.stringify(entry ?? null, (key, value: unknown) =>
@@ -204,7 +204,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
       for (const [name, [ours, real]] of await entries()) {
         expect([name, plain(ours, p1)]).toEqual([name, plain(real, r1)]);
       }
-      // Registering the same again changes nothing.
+      // Repeating a registration changes nothing.
       const before = await entries();
       for (const client of [p1, r1]) {
         for (const shape of shapes.filter(({ Name }) => Name !== 'shape-checks')) {
@@ -212,9 +212,13 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         }
       }
       await p1.put('/v1/agent/service/register', { Name: 'shape-after' });
-      await waitUntil('a later one', async () => (await serviceNodes(p1, 'shape-after')).length === 1, syncLimitMs);
+      await waitUntil(
+        'a later registration',
+        async () => (await serviceNodes(p1, 'shape-after')).length === 1,
+        syncLimitMs,
+      );
       const after = await entries();
-      // With a tag override the real one writes again; ours may, too.
+      // Consul rewrites a service with EnableTagOverride, so Portolan may do the same.
       const moved = [...before.keys()].filter((name) => {
         const [ours, real] = [0, 1].map((at) => !same(before.get(name)![at], after.get(name)![at]));
         return name !== 'shape-checks' && ours && !real;
@@ -222,8 +226,8 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
       expect(moved).toEqual([]);
     });
 
-    describe('the same command gives the same output at both', () => {
-      /** One more when the server that a client happens to ask is not the leader. */
+    describe('a command gives the same output on both clients', () => {
+      /** The prefix is repeated when a follower forwards the call to the leader. */
       const passedOn = /(rpc error making call: ){1,2}/g;
       const uuid = /[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}/g;
       const milliseconds = /\d+\.\d+ ms/g;
@@ -286,16 +290,16 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         line('exec -wait=1s -node=^[pr] echo hello', { sorted: true }),
         line('exec -wait=1s -service=seen -node=p2 false', { sorted: true }),
         line('exec -wait=1s -node=^p2$ -', { input: 'echo from; echo input >&2' }),
-        line('exec -wait=1s -node=nobody echo hello'),
+        line('exec -wait=1s -node=unknown echo hello'),
         line('maint'),
         line('maint -enable -reason=because'),
         line('maint -disable'),
         line('operator raft list-peers'),
         line('operator raft list-peers -stale', { sorted: true }),
-        line('operator raft remove-peer -id=nobody'),
+        line('operator raft remove-peer -id=unknown'),
         line('operator autopilot get-config'),
         line('keyring -list'),
-        line('force-leave nobody'),
+        line('force-leave unknown'),
         line('intention check one two'),
         line('intention get one none'),
         line('intention delete one none'),
@@ -304,7 +308,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         line('maint -enable -service=cli -reason=because'),
         line('maint'),
         line('maint -disable -service=cli'),
-        line('maint -enable -service=nobody'),
+        line('maint -enable -service=unknown'),
         line('services deregister -id=cli'),
         line('reload'),
       ];
@@ -312,14 +316,13 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
       const plain = ({ code, stdout, stderr }: CommandResult, sorted: boolean): unknown => {
         const text = stdout.replaceAll(uuid, 'UUID').replaceAll(milliseconds, 'N ms');
         const said = stderr.replaceAll(passedOn, '$1');
-        // What comes in no order may come before a comma, or last.
+        // In unordered output, any element may be the last one, which has no trailing comma.
         const inOrder = sorted ? text.replaceAll(/,$/gm, '').split('\n').toSorted() : text;
         return { code, stdout: inOrder, stderr: said };
       };
 
       const compare = async ({ args, input = '', sorted = false }: Line): Promise<void> => {
         const real = await cluster.cli(r1, 'consul', args, input);
-        // What the first one changed is undone where the second would find it.
         const ours = await cluster.cli(p1, 'consul', args, input);
         expect(plain(ours, sorted)).toEqual(plain(real, sorted));
       };
@@ -330,7 +333,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
 
       test.each(lines)('consul $words', { timeout: commandLimitMs }, compare);
 
-      test('maintenance shows what it is about', async () => {
+      test('maint shows the node and the reason', async () => {
         for (const member of [p1, r1]) {
           await cluster.cli(member, 'consul', ['maint', '-enable', '-reason=because']);
           const { stdout } = await cluster.cli(member, 'consul', ['maint']);
@@ -339,11 +342,11 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         }
       });
 
-      test('an event fired at one is listed at all', async () => {
+      test('an event fired on one agent is listed on all', async () => {
         for (const from of [p1, r1]) {
           await cluster.cli(from, 'consul', ['event', `-name=from-${from.name}`, 'hello']);
           for (const member of cluster.members) {
-            await waitUntil(`${member.name} to list it`, async () => {
+            await waitUntil(`${member.name} to list the event`, async () => {
               const events = await member.get<{ Name: string; Payload: string }[]>('/v1/event/list');
               return events.some(({ Name, Payload }) => Name === `from-${from.name}` && atob(Payload) === 'hello');
             });
@@ -353,13 +356,13 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         expect(await cluster.cli(p1, 'consul', args)).toEqual(await cluster.cli(r1, 'consul', args));
       });
 
-      test('who locks at one waits for who has locked at the other, or gives up', async () => {
+      test('a lock held through one client blocks the other until it is released or the attempt times out', async () => {
         const file = join(cluster.network.directory, 'turns');
         const child = `echo in >> ${file}; sleep 2; echo out >> ${file}`;
         const [first, second] = [p1, r1].map((member) =>
           cluster.cli(member, 'consul', ['lock', '-verbose', 'locks/turns', child]),
         );
-        await waitUntil('one to have it', () => existsSync(file));
+        await waitUntil('one client to hold the lock', () => existsSync(file));
         const [ours, real] = await Promise.all(
           [p1, r1].map((member) =>
             cluster.cli(member, 'consul', ['lock', '-try=500ms', 'locks/turns', 'echo', 'never']),
@@ -372,7 +375,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         expect(readFileSync(file, 'utf8')).toBe('in\nout\nin\nout\n');
       });
 
-      test('a watch runs its child at every change, until it is ended', async () => {
+      test('a watch runs its handler on every change until it is stopped', async () => {
         const commands = [p1, r1].map(
           (member) => new Running(cluster, member, ['watch', '-type=key', '-key=cli/changing', 'cat; echo']),
         );
@@ -395,8 +398,8 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         }
       });
 
-      describe('once the servers know where everybody is', () => {
-        const distances = [line('rtt p1 r1'), line('rtt p1 nobody'), line('rtt -wan s1.dc1 s2.dc1')];
+      describe('once the servers have the coordinates of the clients', () => {
+        const distances = [line('rtt p1 r1'), line('rtt p1 unknown'), line('rtt -wan s1.dc1 s2.dc1')];
 
         beforeAll(async () => {
           await waitUntil(
@@ -414,28 +417,26 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
       });
     });
 
-    test('docker rm -f takes a container out of another host’s DNS', async ({ skip }) => {
+    test('docker rm -f removes a container from the DNS of another host', async ({ skip }) => {
       if (engine === undefined) return skip('no Docker engine here');
       const id = await engine.run('--name', 'sidecar', '-p', '8081:80', 'acme/one');
       const resolved = async (): Promise<boolean> => (await r1.dns('one.service.consul', 'SRV')).length > 0;
       await waitUntil(() => `the container in the DNS of r1\n${p1.logTail}`, resolved, syncLimitMs);
       const removed = engine.docker('rm', '-f', id);
       await waitUntil(
-        'docker to say so',
+        'docker to stop listing the container',
         async () => (await engine!.docker('ps', '-aq', '--no-trunc')) !== id,
         syncLimitMs,
       );
-      await waitUntil('its end in the DNS of r1', async () => !(await resolved()), removalLimitMs);
+      await waitUntil('the container to disappear from the DNS of r1', async () => !(await resolved()), removalLimitMs);
       await removed;
     });
 
     describe('outages of the servers', () => {
-      /**
-       * Texts of a real agent whose servers are out of order; which one comes depends on the server it happens to ask.
-       */
+      /** The errors of a Consul agent during a server outage. Which one occurs depends on the server that it calls. */
       const outOfOrder =
         /No cluster leader|No known Consul servers|failed to get conn|making call: EOF|session shutdown|connection refused/;
-      /** What a client answers, so that two clients can be compared. */
+      /** Summarizes a client's response, so that two clients can be compared. */
       const said = async (asked: Member, method: string, path: string): Promise<unknown> => {
         const body = method === 'PUT' ? { body: 'x' } : {};
         const { status, text, headers } = await asked.request(method, path, { ...body, timeoutMs: 30_000 });
@@ -448,12 +449,12 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         return client.put('/v1/agent/service/register', { Name: name, Port: 80, Tags: tags, Check }, held);
       };
 
-      /** Catalog and agent, in the same words. */
+      /** Reads a node's services and checks from the catalog, in the same format as `localOf`. */
       const catalogOf = async (node: Member, asked: Member, consistency = 'default'): Promise<unknown> => {
         const found = await asked.get<{ Services: Record<string, LocalService> } | null>(
           `/v1/catalog/node/${node.name}?${consistency}`,
         );
-        // A real server that has just begun to lead knows little of what it has on disk yet.
+        // A newly elected Consul leader may not have applied its log yet.
         if (found === null) return undefined;
         const checks = await asked.get<LocalCheck[]>(`/v1/health/node/${node.name}?${consistency}`);
         return { services: tellServices(found.Services), checks: tellChecks(checks) };
@@ -472,7 +473,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
           .map(({ CheckID, Status, Output, Notes }) => JSON.stringify([CheckID, Status, Output, Notes]))
           .toSorted();
 
-      /** When the node and each of its services was last written, but for those that the scene changes. */
+      /** Returns the ModifyIndex of the node and of each service, except the services that the test changes. */
       const written = async (node: Member, changed: string): Promise<Readonly<Record<string, number>>> => {
         const { Node, Services } = await cluster.servers[0]!.get<{
           Node: { Meta: object | null; ModifyIndex: number };
@@ -480,9 +481,9 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         }>(`/v1/catalog/node/${node.name}`);
         const steady = Object.values(Services)
           .filter(({ ID }) => ID !== 'watched' && !ID.endsWith(changed))
-          // Where tags may be overridden the real one writes once more at its first full sync: an empty list for none.
+          // With EnableTagOverride, Consul rewrites the service at its first full sync to replace nil tags with [].
           .filter(({ EnableTagOverride }) => node.kind === 'portolan' || !EnableTagOverride);
-        // The leader of real servers may take from a new node what its agent has told: it is told once more.
+        // A Consul leader can overwrite the metadata of a new node, which makes its agent write the node again.
         const isRight = kinds.servers === 'portolan' || Object.keys(Node.Meta ?? {}).length > 0;
         return Object.fromEntries([
           ...(isRight ? [['', Node.ModifyIndex] as const] : []),
@@ -492,13 +493,13 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
 
       interface Outage {
         readonly name: string;
-        /** Does harm; returns what undoes it. */
+        /** Starts the outage and returns a function that ends it. */
         readonly begin: () => Promise<() => void>;
         /** Whether a leader remains or is elected. */
         readonly leader: boolean;
-        /** Whether somebody is left who can serve stale reads. */
+        /** True if a server remains that can serve stale reads. */
         readonly anybody: boolean;
-        /** Whether a real client hears at once that it gets no answer. */
+        /** True if a Consul client gets an error promptly instead of hanging. */
         readonly answers: boolean;
       }
       const killed = async (victims: readonly Member[]): Promise<() => void> => {
@@ -541,11 +542,11 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
           await register(client, `old-${label}`);
         }
         await register(r2, 'watched', ['before']);
-        // With each server's own words: one that has just started knows nothing on its disk before it hears of a leader.
+        // Check each server with a stale read, because a restarted server applies its log only once it has a leader.
         for (const server of cluster.servers) {
           for (const client of clients) {
             await waitUntil(
-              () => `the catalog of ${client.name} to be right at ${server.name} before`,
+              () => `the catalog of ${client.name} to be in sync on ${server.name} before the outage`,
               async () => same(await catalogOf(client, server, 'stale'), await localOf(client)),
               recoveryLimitMs,
             );
@@ -568,7 +569,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
             await client.put(`/v1/agent/check/warn/steady-ttl?note=${label}`, undefined, held);
           });
           const changed = Promise.allSettled(changes);
-          // The real one makes callers wait for the servers.
+          // Consul blocks these calls until the servers are back.
           await Promise.all(leader ? changes : changes.filter((_, at) => changing[at]!.kind === 'portolan'));
           if (!leader) {
             await pause(2_000);
@@ -581,18 +582,19 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
               ['GET', '/v1/health/service/steady?consistent'],
               ['GET', '/v1/status/leader'],
             ];
-            // The real one waits for a server that is frozen for as long as its connection lives.
+            // Consul waits for a frozen server for as long as the connection stays open.
             const [ours, real] = await Promise.all(
               (answers ? [p1, r1] : [p1]).map((client) =>
                 Promise.all(questions.map(([method, path]) => said(client, method, path))),
               ),
             );
-            // DNS takes what is stale.
+            // DNS allows stale reads.
             if (anybody) expect(await p1.dns('steady.service.consul', 'A')).toHaveLength(3);
             for (const [at, question] of questions.entries()) {
               const [, path] = question;
               const told = [question, ours![at]];
-              // Whoever is left answers these. The real one may ask a server that is dead, and leaves it at that.
+              // Any remaining server can serve these. Consul is not compared, because it may call a dead server without
+              // retrying.
               if (anybody && /\?stale|leader/.test(path)) expect(told).toMatchObject([{}, { status: 200 }]);
               else {
                 expect(told).toMatchObject([{}, { status: 500, text: 'out of order' }]);
@@ -609,7 +611,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
             let [catalog, local]: unknown[] = [];
             await waitUntil(
               () =>
-                `the catalog of ${client.name} to be right:\n${JSON.stringify({ catalog, local }, null, 1)}\n${client.logTail}`,
+                `the catalog of ${client.name} to be in sync:\n${JSON.stringify({ catalog, local }, null, 1)}\n${client.logTail}`,
               async () => {
                 [catalog, local] = await Promise.all([catalogOf(client, cluster.servers[0]!), localOf(client)]);
                 return same(catalog, local);
@@ -623,7 +625,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
           await r2.put('/v1/kv/watched', label);
           for (const watch of watches) {
             await waitUntil(
-              () => `${watch.path} to go on; it saw ${watch.last}`,
+              () => `${watch.path} to resume; its last response was ${watch.last}`,
               () => watch.last.includes(label),
               recoveryLimitMs,
             );
@@ -639,7 +641,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
   },
 );
 
-/** A client command that goes on until it is ended. */
+/** A CLI command that runs until it is stopped. */
 class Running {
   output = '';
   readonly #child: ChildProcess;
@@ -653,14 +655,17 @@ class Running {
     this.#ended = new Promise((resolve) => this.#child.once('close', resolve));
   }
 
-  /** As by Ctrl-C. @returns its exit code */
+  /**
+   * Sends SIGINT.
+   * @returns the exit code.
+   */
   end(): Promise<number | null> {
     this.#child.kill('SIGINT');
     return this.#ended;
   }
 }
 
-/** What an agent answers out of itself, asked all the time. */
+/** Continuously polls the endpoints that an agent serves without a server, and records failures. */
 class LocalQuestions {
   readonly name: string;
   readonly failures: string[] = [];

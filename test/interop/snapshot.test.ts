@@ -1,5 +1,5 @@
-// A snapshot of the real Consul 1.8.7 becomes our state, that state an archive of ours, and another real Consul restores
-// that archive: afterwards both answer the same to everything that was put into the first.
+// Restores a Consul 1.8.7 snapshot into Portolan's state store, writes it back as an archive, and restores that into a
+// second Consul. Both Consul servers must then return the same data.
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -58,7 +58,7 @@ const putJson = async (port: number, path: string, body: unknown): Promise<unkno
   return text === '' ? undefined : (JSON.parse(text) as unknown);
 };
 
-/** Something of everything that a server keeps. */
+/** Writes one record of every kind that a server stores. */
 async function fill(port: number): Promise<void> {
   const check = { Node: 'n1', CheckID: 'alive', Name: 'Alive', Status: 'passing', Output: 'größer' };
   await putJson(port, '/v1/catalog/register', {
@@ -234,7 +234,7 @@ async function fill(port: number): Promise<void> {
   );
 }
 
-/** Everything above, as it is read. */
+/** The paths that read back everything that `fill` writes. */
 const questions: readonly string[] = [
   '/v1/kv/?recurse',
   '/v1/kv/?keys',
@@ -317,7 +317,7 @@ function recordsOf(state: Uint8Array): readonly (readonly [type: number, value: 
   return records;
 }
 
-describeWith('a snapshot that travels', { consul: realConsul() }, ({ consul }) => {
+describeWith('a Consul snapshot', { consul: realConsul() }, ({ consul }) => {
   const [first, second] = [18610, 18620];
   const agents = { first: realAgent(consul, first), second: realAgent(consul, second) };
   const folder = mkdtempSync(join(tmpdir(), 'portolan-snapshot-'));
@@ -331,12 +331,12 @@ describeWith('a snapshot that travels', { consul: realConsul() }, ({ consul }) =
 
   beforeAll(async () => {
     await agents.first.start();
-    await waitUntil('ACLs and the authority', async () => {
+    await waitUntil('ACLs and the CA', async () => {
       const roots = await call(first, 'GET', '/v1/connect/ca/roots').catch(() => undefined);
       return roots?.ok === true && ((await roots.json()) as { Roots: unknown[] | null }).Roots !== null;
     });
-    // A leader writes it some time after its election.
-    await waitUntil('the state of the federation', async () => {
+    // The leader writes the federation state some time after its election.
+    await waitUntil('the federation state', async () => {
       const states = await call(first, 'GET', '/v1/internal/federation-states').catch(() => undefined);
       return states?.ok === true && ((await states.json()) as readonly unknown[] | null)?.length === 1;
     });
@@ -357,7 +357,7 @@ describeWith('a snapshot that travels', { consul: realConsul() }, ({ consul }) =
     rmSync(folder, { recursive: true, force: true });
   });
 
-  test('says the same after it has been our state', () => {
+  test('has the same records after a round trip through the state store', () => {
     const [real, mine] = [recordsOf(archive.state), recordsOf(ours)];
     expect(mine.map(([type]) => type)).toEqual(real.map(([type]) => type));
     const differences = real.flatMap(([type, value], i) =>
@@ -367,7 +367,7 @@ describeWith('a snapshot that travels', { consul: realConsul() }, ({ consul }) =
     expect(new Set(real.map(([type]) => type)).size).toBeGreaterThan(17);
   });
 
-  test('is restored from our archive by a real server, which then answers as the first one did', async () => {
+  test('is restored by a second Consul server, which then returns the same data as the first', async () => {
     await agents.second.start();
     const file = join(folder, 'ours.snap');
     writeFileSync(file, makeArchive(archive.meta, ours));

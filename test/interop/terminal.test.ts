@@ -1,5 +1,5 @@
-// `top` in a terminal of the kernel's, which script(1) opens, against a built agent: screen and keyboard are as they were
-// after every way to end.
+// Runs `top` against a built agent in a real pseudo-terminal, which script(1) opens. The screen and the terminal modes
+// must be restored however the command exits.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -29,7 +29,7 @@ afterEach(() => child?.kill('SIGKILL'));
 
 const top = (): string => `${process.execPath} ${bundle} top -http-addr=${address}`;
 
-/** A shell in a terminal; the usual one runs `top` and then tells its exit code and how the keyboard is set. */
+/** Runs a shell command in a terminal. The default runs `top`, then prints its exit code and the terminal modes. */
 async function open(
   command = `${top()} & echo "pid $!"; fg >/dev/null; echo "ended $?"; stty -a`,
 ): Promise<{ readonly screen: Screen; readonly type: (keys: string) => void; readonly pid: number }> {
@@ -40,7 +40,7 @@ async function open(
   const screen = new Screen();
   child.stdout!.setEncoding('utf8').on('data', (text: string) => screen.write(text));
   await waitUntil(
-    () => `the list, not\n${screen.first}${screen.text}`,
+    () => `the service list; the screen shows\n${screen.first}${screen.text}`,
     () => screen.text.includes('(● web'),
   );
   return { screen, type: (keys) => child!.stdin!.write(keys), pid: Number(/pid (\d+)/.exec(screen.first)?.[1]) };
@@ -51,7 +51,7 @@ test.each<[string, number, (session: Awaited<ReturnType<typeof open>>) => void]>
   ['Ctrl-C', 0, ({ type }) => type('\u0003')],
   ['SIGTERM', 0, ({ pid }) => process.kill(pid, 'SIGTERM')],
   ['SIGHUP', 129, ({ pid }) => process.kill(pid, 'SIGHUP')],
-])('after %s the terminal is as it was, with exit code %i', async (_title, code, end) => {
+])('after %s the terminal is restored and the exit code is %i', async (_title, code, end) => {
   const session = await open();
   const { screen } = session;
   expect([screen.isOther, screen.isCursorShown]).toEqual([true, false]);
@@ -64,15 +64,15 @@ test.each<[string, number, (session: Awaited<ReturnType<typeof open>>) => void]>
   expect(screen.first).toMatch(/ icanon .* echo /s);
 });
 
-test('a terminal that is closed ends it, as it ends others', async () => {
+test('closing the terminal ends top with the usual exit code for SIGHUP', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'portolan-terminal-'));
   const told = join(directory, 'code');
   try {
-    // The shell outlives its terminal and writes down how the program ended.
+    // The shell survives the hangup and records the exit code.
     const { screen } = await open(`trap "" HUP; ${top()}; echo "code $?" >${told}`);
     expect(screen.isOther).toBe(true);
     child!.kill('SIGKILL');
-    const code = await waitUntil('its end', () => existsSync(told) && readFileSync(told, 'utf8').trim());
+    const code = await waitUntil('the exit code', () => existsSync(told) && readFileSync(told, 'utf8').trim());
     expect(code).toBe('code 129');
   } finally {
     rmSync(directory, { recursive: true, force: true });

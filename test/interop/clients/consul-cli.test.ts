@@ -1,5 +1,5 @@
-// The command line of the real Consul 1.8.7, pointed at the real agent and at Portolan in turn: the same words print
-// the same text and end with the same code, up to what differs between any two agents (identifiers, indexes, times).
+// Runs the Consul 1.8.7 CLI against a Consul agent and against Portolan. Each command must give the same output and
+// exit code, apart from values that differ between any two agents (IDs, indexes and times).
 import { execFile } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -11,25 +11,25 @@ import { waitUntil } from '../../helpers/wait.ts';
 import { describeWith, realConsul } from '../support/clients.ts';
 import { Program } from '../support/program.ts';
 
-/** Longest run of one command (ms). */
+/** The timeout of one command (ms). */
 const commandLimitMs = 30_000;
-/** Longest time until an agent has told the servers about itself (ms): two intervals of its reports. */
+/** The timeout for an agent's coordinate to reach the servers, which is two update intervals (ms). */
 const listedLimitMs = 60_000;
 const nodeId = '11111111-2222-3333-4444-555555555555';
 
-/** One command line; its words after the program's name. `$x` stands for what an earlier step remembered. */
+/** One command line without the program name. `$x` is replaced by a value that an earlier step captured. */
 interface Step {
   readonly words: readonly string[];
   readonly stdin?: string;
-  /** Remembers the first group of a pattern of the output under a name. */
+  /** Stores the first group of a pattern's match in the output under a name. */
   readonly remember?: readonly [name: string, pattern: RegExp];
-  /** The order of lines or blocks hangs on random identifiers. */
+  /** Ignores the order of lines and blocks, which depends on random IDs. */
   readonly anyOrder?: boolean;
   /** A pattern whose matches differ between two agents of the same kind. */
   readonly varies?: RegExp;
-  /** Both agents give a list that is not empty here first; some things take their time. */
+  /** Before the step, wait until this path returns a non-empty list on both agents. */
   readonly whenListed?: string;
-  /** Both agents get this over HTTP first, for what no command can do. */
+  /** Before the step, send this PUT request to both agents, for setup that the CLI cannot do. */
   readonly put?: readonly [path: string, body: unknown];
 }
 
@@ -48,7 +48,7 @@ interface Outcome {
   readonly stderr: string;
 }
 
-/** An agent and the client program that talks to it. */
+/** An agent and the CLI that is run against it. */
 class Side {
   readonly agent: AgentProcess;
   readonly port: number;
@@ -103,7 +103,7 @@ class Side {
           done({ exit: code, stdout: shown(stdout), stderr: shown(stderr) });
         },
       );
-      // Who reads nothing may have ended by now.
+      // A command that does not read stdin may already have exited.
       child.stdin!.on('error', () => undefined);
       child.stdin!.end(stdin);
     });
@@ -142,7 +142,7 @@ class Side {
   }
 }
 
-/** What the commands of each story find and leave; each story runs on agents that the ones before it have used. */
+/** The scenarios run in order on the same agents, so each one sees the state that the earlier ones left. */
 const stories: Readonly<Record<string, readonly Step[]>> = {
   version: steps('version'),
   kv: [
@@ -245,7 +245,7 @@ const stories: Readonly<Record<string, readonly Step[]>> = {
       watch -type=checks -service=web
       watch -type=event -name=none
       watch -type=nonsense`),
-    // Its lists of tags have no order, not even twice in one program.
+    // The order of tags is random, even between two runs of one program.
     step('watch -type=services', { varies: /"v[12]",?/g }),
     step('watch -type=key -key=w/a -shell=false none-such-program'),
   ],
@@ -381,7 +381,7 @@ const stories: Readonly<Record<string, readonly Step[]>> = {
     logout`),
 };
 
-/** With access control on and nothing allowed by default. */
+/** Scenarios with ACLs enabled and a default policy of deny. */
 const aclStories: Readonly<Record<string, readonly Step[]>> = {
   'before the bootstrap': steps(`
     acl policy list
@@ -545,7 +545,7 @@ const files: Readonly<Record<string, string>> = {
   }),
 };
 
-describeWith('the real command line', { 'consul 1.8.7': realConsul() }, ({ 'consul 1.8.7': cli }) => {
+describeWith('the Consul CLI', { 'consul 1.8.7': realConsul() }, ({ 'consul 1.8.7': cli }) => {
   describe.each([
     ['an agent', 23_200, [], stories],
     ['an agent with access control', 23_220, ['-hcl=acl { enabled = true, default_policy = "deny" }'], aclStories],
@@ -584,12 +584,12 @@ describeWith('the real command line', { 'consul 1.8.7': realConsul() }, ({ 'cons
     });
   });
 
-  describe('what the real agent of this build cannot show', () => {
+  describe('commands that cannot be compared with the agent of this Consul build', () => {
     const side = new Side(cli, 'portolan', 23_260, []);
     beforeAll(() => side.start());
     afterAll(() => side.close());
 
-    // This build's own agent answers gzip-labelled plain text here, which its own client refuses.
+    // This Consul build's agent labels plain text as gzip on this endpoint, and its own CLI rejects that.
     test('monitor prints what the agent logs', async () => {
       const env = { ...process.env, CONSUL_HTTP_ADDR: `127.0.0.1:${side.port}` };
       const monitor = new Program({ path: cli, env }, ['monitor', '-log-level=debug'], side.cwd);

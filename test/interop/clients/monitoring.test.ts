@@ -1,5 +1,5 @@
-// Prometheus, set up as docs/operations.md says, evaluates the alert rules and every query of the dashboard over a real
-// agent; metrics that a query names exist.
+// Runs Prometheus, configured as in docs/operations.md, against a real agent. It evaluates the alert rules and all
+// dashboard queries, and checks that the metrics that they use exist.
 import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -13,7 +13,7 @@ import { Program } from '../support/program.ts';
 
 const repository = resolve(import.meta.dirname, '../../..');
 const read = (path: string): string => readFileSync(join(repository, path), 'utf8');
-/** The block of the manual that has this in it. */
+/** Returns the code block of the manual that contains the given text. */
 const blockWith = (wanted: string): string =>
   [...read('docs/operations.md').matchAll(/```\w+\n(.*?)```/gs)]
     .map(([, block]) => block!)
@@ -83,7 +83,7 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
     rmSync(directory, { recursive: true, force: true });
   });
 
-  test('evaluates every alert rule; the engine that is away is about to be told', async () => {
+  test('evaluates every alert rule, and the alert for an unreachable engine becomes pending', async () => {
     let rules: Rules['groups'][number]['rules'] = [];
     await waitUntil('all rules to be evaluated', async () => {
       rules = (await ask<Rules>('/api/v1/rules')).groups.flatMap((group) => group.rules);
@@ -97,18 +97,18 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
     );
   });
 
-  test('answers every query of the dashboard', async () => {
+  test('evaluates every query of the dashboard', async () => {
     const { panels } = JSON.parse(read('deploy/grafana.json')) as Dashboard;
     expect(panels.length).toBeGreaterThan(5);
-    // These tell what went wrong, what an engine has, and of a log on disk: nothing of it here.
+    // These metrics cover errors, containers and the on-disk log, none of which exist in this test.
     const isQuiet = (expr: string): boolean => /registrator_(?:error|containers)|rpc_failed|commitTime/.test(expr);
     for (const { expr } of panels.flatMap(({ targets }) => targets)) {
       const wanted = expr.includes('rate(') || isQuiet(expr) ? 0 : 1;
-      await waitUntil(`an answer to ${expr}`, async () => (await query(expr)).length >= wanted);
+      await waitUntil(`a response to ${expr}`, async () => (await query(expr)).length >= wanted);
     }
   });
 
-  test('every metric that manual, rules and dashboard name is one of the agent', async () => {
+  test('every metric in the manual, the rules and the dashboard exists in the agent', async () => {
     const named = ['docs/operations.md', 'deploy/alerts.yaml', 'deploy/grafana.json'].map(read).join('\n');
     const { text } = await agent.get('/v1/agent/metrics?format=prometheus');
     const source = readdirSync(join(repository, 'src'), { recursive: true, encoding: 'utf8' })
@@ -116,7 +116,7 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
       .map((file) => read(join('src', file)))
       .join('\n');
     const missing = [...new Set(named.match(/\b(?:consul|process)_\w+/g))].filter((metric) => {
-      // What has not happened here stands in the source, part by part: ['registrator', 'error'].
+      // A metric that was not emitted here must appear in the source as its name parts: ['registrator', 'error'].
       const parts = metric
         .replace(/^consul_/, '')
         .replace(/_(?:count|sum)$/, '')

@@ -1,5 +1,5 @@
-// The npm package `consul`, used as its README shows, area by area: against the real agent, which proves the
-// expectations, and against Portolan, which must meet the same ones.
+// Uses the npm package `consul` as its README shows. The tests run against Consul, which validates the expectations,
+// and against Portolan, which must meet the same ones.
 import type { EventEmitter } from 'node:events';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -10,7 +10,9 @@ import { describeWith, npmConsul, realConsul } from '../support/clients.ts';
 type Call = (...args: readonly unknown[]) => Promise<unknown>;
 type Calls<Names extends string> = Readonly<Record<Names, Call>>;
 
-/** What of the package is used here; it is fetched at test time, so its own types are not at hand. */
+/**
+ * The part of the package's API that is used here. The package is installed at test time, so its types are unavailable.
+ */
 interface NpmConsul {
   readonly acl: Calls<'bootstrap' | 'replication'> & {
     readonly legacy: Calls<'create' | 'update' | 'destroy' | 'get' | 'clone' | 'list'>;
@@ -41,7 +43,7 @@ const anyUuid = expect.stringMatching(uuid) as string;
 
 describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsul() }, (found) => {
   describe.each([
-    ['the real agent', found['consul 1.8.7'], 23_300],
+    ['Consul', found['consul 1.8.7'], 23_300],
     ['Portolan', undefined, 23_310],
   ] as const)('%s', (_, program, port) => {
     const agentOf = (at: number, args: readonly string[]): AgentProcess =>
@@ -69,7 +71,10 @@ describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsu
     }
     beforeAll(async () => {
       consul = await connected(agent, port);
-      await waitUntil('the catalog to know it', async () => ((await consul.health.node('n1')) as unknown[]).length > 0);
+      await waitUntil(
+        'the node to be in the catalog',
+        async () => ((await consul.health.node('n1')) as unknown[]).length > 0,
+      );
     });
     afterAll(() => agent.close());
 
@@ -149,7 +154,7 @@ describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsu
         'example-1': { ID: 'example-1', Service: 'example', Tags: ['dev', 'web'], Port: 80, Address: '192.0.2.1' },
         plain: { ID: 'plain', Service: 'plain', Tags: [], Port: 0 },
       });
-      await waitUntil('the catalog to know them', async () => {
+      await waitUntil('the services to be in the catalog', async () => {
         const services = (await consul.catalog.service.list()) as object;
         return 'example' in services && 'plain' in services;
       });
@@ -173,7 +178,7 @@ describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsu
       ]);
       await consul.agent.check.fail('service:example-1');
       await waitUntil(
-        'the catalog to see it fail',
+        'the check to fail in the catalog',
         async () => ((await consul.health.service({ service: 'example', passing: true })) as unknown[]).length === 0,
       );
       expect(await consul.health.state('critical')).toMatchObject([check]);
@@ -188,7 +193,7 @@ describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsu
       expect(await consul.agent.service.list()).toEqual({});
     });
 
-    test('agent: itself', async () => {
+    test('agent: members, self, reload, maintenance and join', async () => {
       const member = { Name: 'n1', Addr: '127.0.0.1', Port: port + 3, Status: 1, Tags: { role: 'consul', dc: 'dc1' } };
       expect(await consul.agent.members()).toMatchObject([member]);
       expect(await consul.agent.members({ wan: true })).toMatchObject([{ Name: 'n1.dc1', Port: port + 4 }]);
@@ -266,7 +271,7 @@ describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsu
         template: { type: 'name_prefix_match' },
         service: { service: '${name.suffix}' },
       })) as { ID: string };
-      // The package takes the first item of an answer that is no list; what is left is that the call succeeds.
+      // The package returns the first item of a response that is not a list, so only the call's success can be checked.
       await consul.query.explain('geo-redis');
       await consul.query.destroy(template.ID);
       await consul.query.destroy(made.ID);
@@ -331,11 +336,11 @@ describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsu
       watch.on('change', (data: readonly unknown[]) => seen.push(data.length));
       watch.on('error', () => undefined);
       try {
-        await waitUntil('it to be seen', () => seen.at(-1) === 1);
+        await waitUntil('the instance to appear', () => seen.at(-1) === 1);
         await consul.agent.check.fail('service:watched');
-        await waitUntil('it to vanish', () => seen.at(-1) === 0);
+        await waitUntil('the instance to disappear', () => seen.at(-1) === 0);
         await consul.agent.check.pass('service:watched');
-        await waitUntil('it to come back', () => seen.at(-1) === 1);
+        await waitUntil('the instance to reappear', () => seen.at(-1) === 1);
       } finally {
         watch.end();
       }

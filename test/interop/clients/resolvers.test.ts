@@ -1,5 +1,5 @@
-// The resolvers that stand between programs and Portolan, set up as its users do: each passes on what there is, and
-// says of the rest that it is not there. They check answers, and fail where a rule of DNS is broken.
+// Tests DNS resolvers that forward to Portolan, configured as users would. Each must resolve existing names and report
+// missing ones. The resolvers validate responses, so they fail if Portolan violates a DNS rule.
 import { createSocket } from 'node:dgram';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,11 +15,11 @@ import { Program } from '../support/program.ts';
 const ports = { http: 23_400, dns: 23_401 } as const;
 const resolverPort = 23_402;
 const host = '127.0.0.1';
-/** Longest answer of a resolver that is still starting, or asks step by step (ms). */
+/** The timeout for a resolver that is still starting or that resolves label by label (ms). */
 const answerLimitMs = 2_000;
 
 const directory = mkdtempSync(join(tmpdir(), 'portolan-resolvers-'));
-/** The world outside: a database behind two names, as clouds have them. */
+/** The upstream DNS server. It has a database behind two CNAMEs, as cloud providers do. */
 let outside: ScriptedRecursor;
 let agent: AgentProcess;
 
@@ -68,7 +68,7 @@ interface Reply {
   readonly answer: readonly string[];
 }
 
-/** Asks the resolver as programs do, without EDNS. */
+/** Queries the resolver without EDNS, as a typical application does. */
 async function ask(name: string, type: RecordType): Promise<Reply | undefined> {
   const socket = createSocket('udp4');
   try {
@@ -100,10 +100,10 @@ function textOf(answer: Answer): string {
   }
 }
 
-/** What the resolver says once it runs. */
+/** Repeats the query until the resolver has started and responds. */
 async function settled(program: Program, name: string, type: RecordType): Promise<Reply> {
   return await waitUntil(
-    () => `an answer for ${name}\n${program.log}`,
+    () => `a response for ${name}\n${program.log}`,
     () => ask(name, type),
   );
 }
@@ -112,7 +112,7 @@ const nothing = { code: 0, answer: [] };
 const unknown = { code: 3, answer: [] };
 const toDatabase = ['CNAME db.example.test', 'CNAME db.region1.example.test', 'CNAME ec2-1.example.test'];
 
-/** Below `service.consul`: some forward no more than that. */
+/** Names below `service.consul`, because some setups forward only that zone. */
 const services: [string, RecordType, Reply][] = [
   ['web.service.consul', 'A', { code: 0, answer: ['A 10.0.0.1'] }],
   ['web.service.consul', 'AAAA', nothing],
@@ -133,11 +133,11 @@ const everything: typeof services = [
   ['0a000001.addr.dc1.consul', 'A', { code: 0, answer: ['A 10.0.0.1'] }],
   ['nowhere.node.consul', 'A', unknown],
 ];
-/** dnsmasq hands programs' own questions on, and takes whatever comes. */
+/** The cases for all resolvers except dnsmasq, which forwards queries unchanged and accepts any response. */
 const checked: typeof services = [...everything, ['0a000001.addr.dc1.consul', 'AAAA', nothing]];
 const reverse: typeof services = [['1.0.0.10.in-addr.arpa', 'PTR', { code: 0, answer: ['PTR n1.node.dc1.consul'] }]];
 
-/** A resolver that runs for all `questions`. */
+/** Starts a resolver and defines one test for each question. */
 function answersAll(questions: typeof services, start: () => Program): void {
   let program: Program;
   beforeAll(async () => {
@@ -158,13 +158,13 @@ function fileOf(name: string, text: string): string {
   return path;
 }
 
-/** What the manual tells users of this resolver to write, for our ports. */
+/** Returns the manual's configuration for this resolver, with the test's DNS port. */
 function manualOf(resolver: string): string {
   const page = readFileSync(join(import.meta.dirname, '../../../docs/http-and-dns.md'), 'utf8');
   const block = new RegExp(`^${resolver}, [^]*?^\`\`\`\\w+\n([^]*?)^\`\`\``, 'm').exec(page)?.[1];
   return block!.replaceAll('8600', String(ports.dns));
 }
-/** Their servers for the rest of the world are not told in the manual. */
+/** The manual's configurations have no upstream server, so external names are omitted. */
 const own = services.filter(([name]) => !name.startsWith('database'));
 
 describeWith('BIND', { named: debianClient('named') }, ({ named }) => {
@@ -191,8 +191,8 @@ ${zones}
   const zone = (name: string): string =>
     `zone "${name}" { type forward; forward only; forwarders { ${host} port ${ports.dns}; }; };`;
   describe('forwards consul', () => answersAll(checked, () => forwarding(zone('consul'))));
-  describe('forwards service.consul alone', () => answersAll(services, () => forwarding(zone('service.consul'))));
-  describe('as the manual has it, beside checked answers', () =>
+  describe('forwards only service.consul', () => answersAll(services, () => forwarding(zone('service.consul'))));
+  describe('configured as in the manual, with DNSSEC validation', () =>
     answersAll(own, () => forwarding(manualOf('BIND'), 'dnssec-validation auto; validate-except { "consul"; };')));
 });
 
@@ -233,7 +233,7 @@ forward-zone:
   );
 });
 
-describeWith('unbound as the manual has it', { unbound: debianClient('unbound') }, ({ unbound }) => {
+describeWith('unbound configured as in the manual', { unbound: debianClient('unbound') }, ({ unbound }) => {
   answersAll(own, () => {
     const base = `
 server:
@@ -260,7 +260,7 @@ describeWith('dnsmasq', { dnsmasq: debianClient('dnsmasq') }, ({ dnsmasq }) => {
 const isRoot = process.getuid?.() === 0;
 if (!isRoot) console.log('systemd-resolved: skipped, a mount namespace of its own needs root');
 
-describe.skipIf(!isRoot)('with its own view of the system', () => {
+describe.skipIf(!isRoot)('in a private mount namespace', () => {
   describeWith('systemd-resolved', { resolved: debianClient('systemd-resolved') }, ({ resolved }) => {
     answersAll([...checked, ...reverse], () => {
       const settings = fileOf(
@@ -277,7 +277,8 @@ DNSStubListener=no
 DNSStubListenerExtra=${host}:${resolverPort}
 `,
       );
-      // It reads its settings from one place only, wants a user of its own, and would greet the host's programs on D-Bus.
+      // systemd-resolved reads its configuration from a fixed path, needs its own user, and would connect to the host's
+      // D-Bus.
       const start = `
         { grep -v ^systemd-resolve: /etc/passwd; echo systemd-resolve:x:0:0::/:/bin/false; } >"$0/passwd"
         mount --bind "$0/passwd" /etc/passwd

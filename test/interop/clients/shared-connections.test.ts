@@ -1,5 +1,5 @@
-// Behind a HAProxy that sends the requests of many clients over the same few connections, everybody is told what they asked
-// for, and reads what they wrote, whatever others write. PORTOLAN_STREAMS asks for more requests, PORTOLAN_SEED for the same.
+// HAProxy multiplexes many clients over a few connections. Each client must receive the response to its own request and
+// read its own writes. PORTOLAN_STREAMS sets the number of requests, and PORTOLAN_SEED repeats a run.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,9 +15,9 @@ import { Program } from '../support/program.ts';
 
 const requests = countFrom('PORTOLAN_STREAMS', 4_000);
 const clients = 100;
-/** Connections that the proxy has to the agent. */
+/** The number of connections from the proxy to the agent. */
 const shared = 20;
-/** Requests of a client until more or less is written than before. */
+/** The number of requests per client in one phase. The write rate depends on the phase. */
 const phaseRequests = 10;
 const answerLimitMs = 20_000;
 const testLimitMs = 60_000 + requests * 20;
@@ -30,7 +30,7 @@ describeWith('HAProxy', { haproxy: debianClient('haproxy') }, ({ haproxy }) => {
   let writers = 0;
   const everybodyHasWritten = async (): Promise<void> => {
     writers++;
-    await waitUntil('everybody to have written', () => writers === clients);
+    await waitUntil('all clients to write their keys', () => writers === clients);
   };
 
   beforeAll(async () => {
@@ -65,7 +65,7 @@ backend agent
 `,
     );
     proxy = new Program(haproxy, ['-db', '-f', file], directory);
-    await waitUntil('the proxy to answer', async () => {
+    await waitUntil('the proxy to respond', async () => {
       const client = new RawHttp(proxyPort);
       const outcome = await client.ask(get('/v1/status/leader'), answerLimitMs);
       client.close();
@@ -87,31 +87,31 @@ backend agent
     testLimitMs,
   );
 
-  /** Writes a key that no other client writes, and reads it, and what others write. */
+  /** Runs one client, which writes its own key and reads both that key and those of other clients. */
   async function play(number: number, count: number): Promise<void> {
     const draw = new Draw(fuzzSeed + number);
     const client = new RawHttp(proxyPort);
     const about = (): string => `PORTOLAN_SEED=${fuzzSeed}, client ${number}`;
     const ask = async (bytes: Buffer): Promise<string> => {
       const outcome = await client.ask(bytes, answerLimitMs);
-      if (typeof outcome === 'string') throw new Error(`${outcome} instead of an answer; ${about()}`);
+      if (typeof outcome === 'string') throw new Error(`${outcome} instead of a response; ${about()}`);
       expect(outcome.status, `${about()}: ${outcome.body.toString()}`).toBe(200);
       return outcome.body.toString('latin1');
     };
-    /** The newest value read of each client. */
+    /** The newest version that was read from each client's key. */
     const seen = new Map<number, number>();
     let value = '';
     const write = async (version: number): Promise<void> => {
-      // A value that looks like what others ask.
+      // The value contains another client's HTTP request, to detect framing errors.
       value = `${number}: ${version}\r\n\r\n${questionOf(draw.integer(clients)).toString('latin1')}`;
       expect((await ask(put(draw, pathOf(number), value))).trim(), about()).toBe('true');
     };
     try {
       await write(0);
-      // Others may not have written yet.
+      // Wait until every key exists.
       await everybodyHasWritten();
       for (let done = 1; done <= count; done++) {
-        // Between times in which much is written are others, in which answers are remembered for long.
+        // Write-heavy phases alternate with quiet ones, in which responses stay cached for a long time.
         const isQuiet = Math.floor(done / phaseRequests) % 4 !== 0;
         if (draw.chance(isQuiet ? 0.0005 : 0.1)) await write(done);
         else if (draw.chance(0.5)) expect(await ask(questionOf(number)), about()).toBe(value);

@@ -1,5 +1,5 @@
-// Traefik and Vault, set up as for Consul: one finds services and its rules here, the other keeps its secrets here, holds a
-// lock and registers itself.
+// Runs Traefik and Vault with their Consul settings. Traefik reads services and routing rules from the agent. Vault
+// stores its secrets there, holds a lock and registers itself.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, request, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -32,7 +32,10 @@ describeWith('Traefik', { traefik: otherClient('traefik') }, ({ traefik }) => {
   let web: number;
   const backends: Server[] = [];
 
-  /** Starts a web server that answers with its name. @returns its port */
+  /**
+   * Starts a web server that responds with its name.
+   * @returns its port.
+   */
   const backend = async (name: string): Promise<number> => {
     const server = createServer((_, response) => response.end(name));
     backends.push(server);
@@ -46,16 +49,16 @@ describeWith('Traefik', { traefik: otherClient('traefik') }, ({ traefik }) => {
         response.on('data', (chunk: Buffer) => (text += chunk.toString()));
         response.on('end', () => resolve(response.statusCode === 200 ? text : `${response.statusCode}`));
       });
-      sent.on('error', () => resolve('nobody'));
+      sent.on('error', () => resolve('unreachable'));
       sent.end();
     });
   /** Waits until requests to this host reach these backends, and no other. */
   const reaches = async (host: string, ...wanted: string[]): Promise<void> => {
     let answers: string[] = [];
     await waitUntil(
-      () => `${host} to lead to ${wanted.join()}, not ${answers.join()}\n${program.log}`,
+      () => `${host} to be routed to ${wanted.join()}, not ${answers.join()}\n${program.log}`,
       async () => {
-        // Traefik takes turns.
+        // Traefik balances round-robin.
         answers = [...new Set([await ask(host), await ask(host), await ask(host)])].sort();
         return answers.join() === wanted.join();
       },
@@ -103,7 +106,7 @@ describeWith('Traefik', { traefik: otherClient('traefik') }, ({ traefik }) => {
     await reaches('shop.test', '404');
   });
 
-  test('follows its rules in the key-value store', async () => {
+  test('applies routing rules from the key-value store', async () => {
     const set = async (key: string, value: string): Promise<void> => {
       const url = `http://${address}/v1/kv/traefik/http/${key}`;
       expect((await fetch(url, { method: 'PUT', body: value })).status).toBe(200);
@@ -125,7 +128,7 @@ describeWith('Vault', { vault: otherClient('vault') }, ({ vault }) => {
     readonly root_token?: string;
     readonly data?: { readonly colour: string };
   }
-  /** What `/v1/sys/health` answers. */
+  /** The status codes of `/v1/sys/health`. */
   const active = 200;
   const standby = 429;
   const uninitialized = 501;
@@ -152,9 +155,9 @@ describeWith('Vault', { vault: otherClient('vault') }, ({ vault }) => {
       () => `health ${wanted} of a Vault\n${programs.map(({ log }) => log).join('\n')}`,
       async () => (await health(port)) === wanted,
     );
-  /** Waits until a name of the service leads to these ports. */
+  /** Waits until the SRV records of a name have exactly these ports. */
   const leadsTo = async (name: string, ...wanted: number[]): Promise<void> => {
-    await waitUntil(`${name} to lead to ${wanted.join()}`, async () => {
+    await waitUntil(`${name} to resolve to ${wanted.join()}`, async () => {
       const found = (await agent.dns(name, 'SRV')).map((answer) => (answer.type === 'SRV' ? answer.data.port : 0));
       return found.length === wanted.length && wanted.every((port) => found.includes(port));
     });
@@ -183,7 +186,7 @@ describeWith('Vault', { vault: otherClient('vault') }, ({ vault }) => {
     await Promise.all(programs.map((program) => program.close()));
   });
 
-  test('keeps its secrets here, and the one with the lock is active.vault.service.consul', async () => {
+  test('stores its secrets in the agent, and active.vault.service.consul resolves to the lock holder', async () => {
     const [first, second] = ports;
     const { keys, root_token } = await call(first, 'PUT', 'sys/init', { secret_shares: 1, secret_threshold: 1 });
     await call(first, 'PUT', 'sys/unseal', { key: keys![0] });

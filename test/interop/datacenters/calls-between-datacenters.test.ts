@@ -1,5 +1,5 @@
-// What one datacenter asks of another, with real Consul 1.8.7 at either end. Each has one server, so that no call can
-// happen to go to a server of the asker's own kind.
+// Tests calls between datacenters, with Consul 1.8.7 at either end. Each datacenter has one server, so that the
+// implementation that handles each call is known.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { clusterNeeds } from '../../chaos/support/cluster-kind.ts';
 import { Cluster, type Kind, type Member } from '../../helpers/agents/cluster.ts';
@@ -11,7 +11,7 @@ const keys = ['pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=', 'xO1d9dHBzeMVcPGgZ
 const unknown = '10000000-0000-0000-0000-000000000002';
 
 const till = { Node: 'till', Address: '192.0.2.7' };
-/** In this order: each may depend on what those before it wrote. `MADE` is the ID that was answered last. */
+/** The steps run in order and may depend on earlier writes. `MADE` is replaced by the last ID that was returned. */
 const steps: readonly (readonly [call: string, body?: object | string])[] = [
   ['GET status/leader'],
   ['GET status/peers'],
@@ -108,7 +108,7 @@ describe.runIf(needs)('calls between datacenters', () => {
   afterAll(() => cluster?.close());
   beforeEach(({ onTestFailed }) => onTestFailed(() => cluster.keepLogs()));
 
-  test('are answered as between two real ones', async () => {
+  test('return the same responses as between two Consul datacenters', async () => {
     const between = (from: string, to: string) => conversation(cluster.member(from), cluster.member(to));
     const real = await between('real1', 'real2');
     const refused = real.filter((line) => !line.includes(': 200 ')).map((line) => line.split(':')[0]);
@@ -121,11 +121,11 @@ describe.runIf(needs)('calls between datacenters', () => {
   test.each([
     ['real1', ...keys],
     ['ours1', ...keys.toReversed()],
-  ])('the gossip key of all is exchanged by asking %s', async (name, former, next) => {
+  ])('the gossip key of all datacenters is rotated through %s', async (name, former, next) => {
     const member = cluster.member(name);
     for (const [verb, Key] of Object.entries({ POST: next, PUT: next, DELETE: former })) {
       const body = JSON.stringify({ Key });
-      // Node tells no length by itself with DELETE.
+      // Node.js does not set Content-Length for DELETE requests.
       const headers = { 'Content-Length': String(body.length) };
       const answer = await member.request(verb, '/v1/operator/keyring', { body, headers });
       expect(answer).toMatchObject({ status: 200, text: '' });
@@ -138,7 +138,7 @@ describe.runIf(needs)('calls between datacenters', () => {
   });
 });
 
-/** Status and text of each step's answer, without what differs from one datacenter to the next. */
+/** Runs all steps and returns each status and body, without datacenter-specific values. */
 async function conversation(from: Member, to: Member): Promise<readonly string[]> {
   const said: string[] = [];
   let made = '';

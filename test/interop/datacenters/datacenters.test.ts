@@ -1,5 +1,5 @@
-// Three datacenters with ACLs and a mesh, real Consul 1.8.7 in either role and in none: what the primary has, the others
-// get, also after a cut on all sides of which life went on.
+// Tests replication among three datacenters with ACLs and Connect, with Consul 1.8.7 as the primary, as a secondary, or
+// absent. The secondaries must converge on the primary's data, even after a partition with writes on all sides.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { decodeMsgpack, MsgpackStream } from '../../../src/codec/index.ts';
 import { clusterNeeds } from '../../chaos/support/cluster-kind.ts';
@@ -8,9 +8,14 @@ import { Network } from '../../helpers/agents/namespaces.ts';
 import { recordsOfServer } from '../../helpers/snapshot-records.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 
-/** After a short cut: a connection that was silent for some seconds goes on at its next try. */
+/**
+ * The timeout after a short partition. A connection that was blocked for seconds resumes at its next retransmission.
+ */
 const convergeLimitMs = 40_000;
-/** Records of a snapshot that datacenters share, by their numbers: intentions, tokens, policies, config entries, roles, federation states. */
+/**
+ * The snapshot record types that are replicated: intentions, tokens, policies, config entries, roles and federation
+ * states.
+ */
 const sharedRecords = /^(12|17|19|22|23|30) /;
 
 const needs = clusterNeeds('interop: datacenters');
@@ -21,13 +26,13 @@ interface Token {
   readonly SecretID: string;
 }
 
-/** One datacenter, and those that copy it. */
+/** A primary datacenter and its secondaries. */
 interface Federation {
   readonly main: Member;
   readonly branches: readonly Member[];
 }
 
-describe.runIf(needs)('a primary datacenter and two that copy it', () => {
+describe.runIf(needs)('a primary datacenter with two secondaries', () => {
   let network: Network;
   let cluster: Cluster;
   let federations: readonly Federation[];
@@ -83,7 +88,7 @@ describe.runIf(needs)('a primary datacenter and two that copy it', () => {
   const converged = async (main: Member, branch: Member): Promise<void> => {
     let differences: readonly string[] = [];
     await waitUntil(
-      () => `${branch.name} to have what ${main.name} has:\n${differences.join('\n')}\n${branch.logTail}`,
+      () => `${branch.name} to converge with ${main.name}:\n${differences.join('\n')}\n${branch.logTail}`,
       async () => {
         const [there, here] = await Promise.all([shared(main), shared(branch)]);
         differences = [
@@ -99,7 +104,7 @@ describe.runIf(needs)('a primary datacenter and two that copy it', () => {
     await Promise.all(federations.flatMap(({ main, branches }) => branches.map((branch) => scene(main, branch))));
   };
 
-  /** Writes a policy, a role and a token with it, a config entry and an intention. */
+  /** Writes a policy, a role and a token that use the policy, a config entry and an intention. */
   const write = async (member: Member, name: string): Promise<Token> => {
     await member.put('/v1/acl/policy', { Name: name, Rules: `key_prefix "${name}" { policy = "write" }` });
     await member.put('/v1/acl/role', { Name: name, Policies: [{ Name: name }] });
@@ -109,12 +114,12 @@ describe.runIf(needs)('a primary datacenter and two that copy it', () => {
     return await member.put<Token>('/v1/acl/token', { Policies: [{ Name: name }], Description: name });
   };
 
-  test('what is written in any of them is in all', async () => {
+  test('a write in any datacenter is replicated to all', async () => {
     await Promise.all(cluster.members.map((member) => write(member, member.name)));
     await inAll(converged);
   });
 
-  test('while they cannot reach each other all go on, and afterwards they are equal again', async () => {
+  test('all datacenters keep working during a partition and converge afterwards', async () => {
     const mayWrite = async (member: Member, { SecretID }: Token, key: string): Promise<boolean> => {
       const answer = await member.request('PUT', `/v1/kv/${key}`, {
         body: 'x',
@@ -135,7 +140,7 @@ describe.runIf(needs)('a primary datacenter and two that copy it', () => {
     );
     const locals = new Map<Member, Token>();
     await inAll(async (main, branch) => {
-      // Known here is what was known before, and local tokens can be made.
+      // Tokens from before the partition still work, and local tokens can be created.
       expect(await mayWrite(branch, tokens.get(main)!, 'before/x')).toBe(true);
       const local = await branch.put<Token>('/v1/acl/token', { Local: true, Policies: [{ Name: 'before' }] });
       locals.set(branch, local);
@@ -153,10 +158,10 @@ describe.runIf(needs)('a primary datacenter and two that copy it', () => {
   });
 });
 
-/** Waits until the first tokens have come; real servers know no policies before. */
+/** Waits for the first token replication. Consul servers do not support policies before that. */
 async function copying(branch: Member): Promise<void> {
   await waitUntil(
-    () => `${branch.name} to copy tokens\n${branch.logTail}`,
+    () => `${branch.name} to replicate tokens\n${branch.logTail}`,
     async () => {
       const status = await branch.get<{ readonly ReplicatedTokenIndex: number }>('/v1/acl/replication');
       return status.ReplicatedTokenIndex > 0;
@@ -164,11 +169,11 @@ async function copying(branch: Member): Promise<void> {
   );
 }
 
-/** A record of a snapshot without what each datacenter counts itself, and links as the IDs that they are. */
+/** Normalizes a snapshot record by removing datacenter-specific indexes and reducing links to their IDs. */
 function withoutIndexes(record: string): string {
   let value = JSON.parse(record.slice(record.indexOf(' '))) as unknown;
   if (typeof value === 'string') {
-    // A config entry: its kind, and the request that wrote it.
+    // A config entry is encoded as its kind, followed by the request that wrote it.
     const stream = new MsgpackStream(value.length);
     stream.push(Buffer.from(value, 'latin1'));
     value = [stream.next()!, stream.next()!].map((bytes) => decodeMsgpack(bytes));

@@ -1,5 +1,5 @@
-// Services in other datacenters, from the side of those who need them: they are found, over DNS too, while a datacenter
-// is cut off, and both ends of a connection believe each other's certificates, whoever is the primary.
+// Tests the use of services in other datacenters. Queries, including DNS, must fail over during a partition, and
+// Connect certificates must be trusted across datacenters, with either Consul or Portolan as the primary.
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { connect, createServer, type TLSSocket } from 'node:tls';
@@ -11,9 +11,9 @@ import { waitUntil } from '../../helpers/wait.ts';
 
 const needs = clusterNeeds('interop: other datacenters');
 const names = ['dc1', 'dc2', 'dc3'];
-/** A cut that gossip does not notice: it takes longer to give a server up (ms). */
+/** The duration of the partition, which is too short for gossip to mark a server failed (ms). */
 const cutMs = 2_500;
-/** Between two questions while it lasts (ms). */
+/** The interval between queries during the partition (ms). */
 const askMs = 250;
 
 interface Leaf {
@@ -48,7 +48,7 @@ class Federation {
     });
   }
 
-  /** Until each has its authority, and a service `web`, except the one that asks. */
+  /** Waits until all datacenters share one CA root, and registers the service `web` everywhere except at the caller. */
   async start(asker: Member): Promise<void> {
     for (const member of this.members) member.start();
     let missing = '';
@@ -91,7 +91,7 @@ class Federation {
 const rootsOf = async (member: Member): Promise<Roots> => await member.get<Roots>('/v1/connect/ca/roots');
 const leafOf = async (member: Member): Promise<Leaf> => await member.get<Leaf>('/v1/agent/connect/ca/leaf/web');
 
-/** A connection of the mesh: both sides show a certificate and know the roots of their own datacenter. */
+/** Performs a mutual TLS handshake in which each side trusts the roots of its own datacenter. */
 async function talk(server: readonly [Leaf, Roots], client: readonly [Leaf, Roots]): Promise<string> {
   const identity = ([leaf, { Roots }]: readonly [Leaf, Roots]) => ({
     cert: leaf.CertPEM,
@@ -105,7 +105,7 @@ async function talk(server: readonly [Leaf, Roots], client: readonly [Leaf, Root
   try {
     const accepted = once(listener, 'secureConnection') as Promise<[TLSSocket]>;
     const refused = once(listener, 'tlsClientError').then(([error]) => Promise.reject(error as Error));
-    // Services are known by the URI in their certificate.
+    // Services are identified by the URI in their certificate, not by a host name.
     const socket = connect({ ...identity(client), port, host: '127.0.0.1', checkServerIdentity: () => undefined });
     await once(socket, 'secureConnect');
     const [peer] = await Promise.race([accepted, refused]);
@@ -118,9 +118,9 @@ async function talk(server: readonly [Leaf, Roots], client: readonly [Leaf, Root
 }
 
 const settings: readonly (readonly [string, readonly Kind[]])[] = [
-  ['ours as primary of a real one', ['portolan', 'consul', 'portolan']],
-  ['a real one as primary of ours', ['consul', 'portolan', 'portolan']],
-  ['all ours', ['portolan', 'portolan', 'portolan']],
+  ['Portolan as the primary of Consul', ['portolan', 'consul', 'portolan']],
+  ['Consul as the primary of Portolan', ['consul', 'portolan', 'portolan']],
+  ['all Portolan', ['portolan', 'portolan', 'portolan']],
 ];
 
 describe.runIf(needs).each(settings)('three datacenters, %s', (_, kinds) => {
@@ -135,7 +135,7 @@ describe.runIf(needs).each(settings)('three datacenters, %s', (_, kinds) => {
   });
   afterAll(async () => await federation?.close());
 
-  test('services of all believe each other, also while the root changes', async () => {
+  test('services trust each other across datacenters, even during a root rotation', async () => {
     const identities = async () =>
       await Promise.all(
         federation.members.map(async (member) => [await leafOf(member), await rootsOf(member)] as const),
@@ -154,7 +154,7 @@ describe.runIf(needs).each(settings)('three datacenters, %s', (_, kinds) => {
     await primary!.put('/v1/connect/ca/configuration', { Provider: 'consul', Config: { PrivateKey } });
     const { ActiveRootID } = await rootsOf(primary!);
     expect(ActiveRootID).not.toBe(before[0]![1].ActiveRootID);
-    // Some have heard of the new root, others not yet.
+    // At this point only some datacenters have the new root.
     await everybodyTalks([...before, ...(await identities())]);
     for (const member of federation.members) {
       await waitUntil(
@@ -165,7 +165,7 @@ describe.runIf(needs).each(settings)('three datacenters, %s', (_, kinds) => {
     await everybodyTalks([...before, ...(await identities())]);
   });
 
-  test('they are found where the query says, while a datacenter is cut off too', async () => {
+  test('a prepared query fails over to the next datacenter during a partition', async () => {
     const [first, second] = elsewhere as [Member, Member];
     const Datacenters = elsewhere.map(({ name }) => name.slice(0, 3));
     const query = { Name: 'web', Service: { Service: 'web', Failover: { Datacenters } } };
@@ -186,6 +186,9 @@ describe.runIf(needs).each(settings)('three datacenters, %s', (_, kinds) => {
       await new Promise((resolve) => setTimeout(resolve, askMs));
     }
     federation.heal();
-    await waitUntil('the first to answer again', async () => (await addressOf('web.query.consul')) === first.address);
+    await waitUntil(
+      'the first datacenter to be used again',
+      async () => (await addressOf('web.query.consul')) === first.address,
+    );
   });
 });

@@ -1,5 +1,5 @@
-// What the ACL endpoints of a secondary datacenter say, with copies of the primary's tokens and without, beside real
-// Consul 1.8.7 in the same place.
+// Compares the ACL endpoints of Portolan and Consul 1.8.7 in a secondary datacenter, with and without token
+// replication.
 import { generateKeyPairSync } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { clusterNeeds } from '../../chaos/support/cluster-kind.ts';
@@ -26,7 +26,7 @@ interface Step {
   readonly token?: string;
 }
 
-/** In this order: each may depend on what those before it wrote. `NAME` is the branch's own. */
+/** The steps run in order and may depend on earlier writes. `NAME` is replaced by the secondary's name. */
 const steps: readonly Step[] = [
   { call: 'PUT /v1/acl/token', body: { Local: true, Description: 'local' } },
   { call: 'PUT /v1/acl/token', body: { Description: 'global' } },
@@ -85,7 +85,7 @@ describe.runIf(needs)('the ACL endpoints of a secondary datacenter', () => {
   });
   afterAll(() => cluster?.close());
 
-  test.each(['tokens', 'policies'])('say the same with copies of %s', async (copies) => {
+  test.each(['tokens', 'policies'])('respond as in Consul when %s are replicated', async (copies) => {
     const said = await Promise.all(
       ['consul', 'portolan'].map(async (kind) => {
         const branch = cluster.member(`${kind}-${copies}`);
@@ -98,24 +98,24 @@ describe.runIf(needs)('the ACL endpoints of a secondary datacenter', () => {
   });
 });
 
-/** Waits until all that is copied has come once. */
+/** Waits until the first round of replication is complete. */
 async function ready(branch: Member): Promise<void> {
   await waitUntil(
-    () => `${branch.name} to copy ACLs\n${branch.logTail}`,
+    () => `${branch.name} to replicate ACLs\n${branch.logTail}`,
     async () => {
       const status = await branch.get<{
         ReplicationType: string;
         ReplicatedIndex: number;
         ReplicatedTokenIndex: number;
       }>('/v1/acl/replication');
-      // A real server may tell of an index while it has no policy yet.
+      // A Consul server can report a replicated index before it has any policy.
       if ((await branch.request('GET', '/v1/acl/policy/name/global-management')).status !== 200) return false;
       return status.ReplicatedIndex > 0 && (status.ReplicationType === 'policies' || status.ReplicatedTokenIndex > 0);
     },
   );
 }
 
-/** Status and text of an answer without what is made anew each time. */
+/** Returns the status and body of a response, without values that differ between runs. */
 async function ask(branch: Member, { call, body, token }: Step): Promise<string> {
   const [verb = '', path = ''] = call.split(' ');
   const { status, text } = await branch.request(verb, path, {
@@ -126,7 +126,7 @@ async function ask(branch: Member, { call, body, token }: Step): Promise<string>
     .replaceAll(branch.name, 'NAME')
     .replaceAll(/(?!0{8})[\da-f]{8}-[\da-f]{4}-[\da-f]{4}-[\da-f]{4}-[\da-f]{12}/g, 'UUID')
     .replaceAll(/2\d{3}-\d\d-\d\dT[\d:.]+Z/g, 'TIME')
-    // The first question may come before the datacenters have met.
+    // The first replication attempt may fail because the datacenters have not joined yet.
     .replace(/"LastError":"[^"]*"/, '"LastError":…')
     .replaceAll(/"(\w*Index|Hash)":("[^"]*"|\d+)/g, '"$1":…');
   return `${status} ${plain.trim()}`;

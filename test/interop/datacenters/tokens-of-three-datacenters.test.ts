@@ -1,5 +1,6 @@
-// Tokens in three datacenters, of a primary of ours, a real Consul 1.8.7 that copies them and one of ours that asks for
-// them: wherever one is made it is good everywhere, and while the primary is away as each datacenter's settings promise.
+// Tests tokens in three datacenters: a Portolan primary, a Consul 1.8.7 secondary that replicates tokens, and a
+// Portolan secondary that resolves them remotely. A token must be valid everywhere, and each secondary must follow its
+// settings while the primary is unreachable.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { clusterNeeds } from '../../chaos/support/cluster-kind.ts';
 import { Cluster, type Kind, type Member } from '../../helpers/agents/cluster.ts';
@@ -8,10 +9,10 @@ import { waitUntil } from '../../helpers/wait.ts';
 
 const needs = clusterNeeds('interop: tokens of three datacenters');
 const master = '5b7c6a4e-6a7b-4b0e-9f59-0d3b4f3f6d01';
-/** Longer than servers remember a token here without asking again (ms). */
+/** Longer than the token cache TTL in this test (ms). */
 const forgottenMs = 1_500;
 
-/** Until a connection is given up on which nothing comes any more, and on a busy machine (ms). */
+/** The timeout for a call on a blocked connection to fail, on a busy machine (ms). */
 const refusalMs = 90_000;
 
 interface Token {
@@ -49,10 +50,10 @@ describe.runIf(needs)('a token', () => {
     await Promise.all(cluster.members.map((member) => cluster.startAll([member])));
     for (const member of [copying, asking]) {
       await waitUntil(
-        () => `${member.name} to copy ACLs\n${member.logTail}`,
+        () => `${member.name} to replicate ACLs\n${member.logTail}`,
         async () => {
           const { ReplicatedIndex } = await member.get<{ ReplicatedIndex: number }>('/v1/acl/replication');
-          // Real servers know no policies before they have met the others.
+          // Consul servers do not support policies until they have joined the other datacenters.
           return ReplicatedIndex > 0 && (await member.request('GET', '/v1/acl/policies')).status === 200;
         },
       );
@@ -61,7 +62,7 @@ describe.runIf(needs)('a token', () => {
   afterAll(() => cluster?.close());
   beforeEach(({ onTestFailed }) => onTestFailed(() => cluster.keepLogs()));
 
-  /** A token for one key, and its policy, written through this member. */
+  /** Creates a policy and a token for one key through this member. */
   const make = async (member: Member, key: string): Promise<string> => {
     await member.put('/v1/acl/policy', { Name: key, Rules: `key "${key}" { policy = "write" }` });
     return (await member.put<Token>('/v1/acl/token', { Policies: [{ Name: key }] })).SecretID;
@@ -74,20 +75,20 @@ describe.runIf(needs)('a token', () => {
     return false;
   };
 
-  test('is good in all of them, and where the primary is away as the settings there promise', async () => {
+  test('is valid in all datacenters, and follows their settings while the primary is unreachable', async () => {
     const members = cluster.members;
     const made = await Promise.all(members.map(async (at) => ({ key: at.name, token: await make(at, at.name) })));
     for (const { key, token } of made) {
       for (const member of members) {
-        await waitUntil(`the token made in ${key} to be good in ${member.name}`, () => may(member, token, key));
+        await waitUntil(`the token created in ${key} to be valid in ${member.name}`, () => may(member, token, key));
         expect(await may(member, token, 'another')).toBe(false);
       }
     }
     const unseen = await make(main, 'unseen');
-    await waitUntil('the last token to be copied', () => may(copying, unseen, 'unseen'));
+    await waitUntil('the last token to be replicated', () => may(copying, unseen, 'unseen'));
 
     cluster.network.isolate(main.host);
-    // Nobody is told of a cut that drops packets: it takes a while to fail.
+    // The partition drops packets silently, so this request takes a while to fail.
     const refused = asking.request('PUT', '/v1/acl/policy', { body: { Name: 'meanwhile' }, timeoutMs: refusalMs });
     await new Promise((resolve) => setTimeout(resolve, forgottenMs));
     for (const { key, token } of made) {
@@ -100,6 +101,6 @@ describe.runIf(needs)('a token', () => {
     expect(await refused).toMatchObject({ status: 500, text: expect.stringContaining('the primary datacenter main') });
 
     cluster.network.heal();
-    await waitUntil('the token to be good once the primary can be asked', () => may(asking, unseen, 'unseen'));
+    await waitUntil('the token to be valid once the primary is reachable', () => may(asking, unseen, 'unseen'));
   });
 });

@@ -1,5 +1,5 @@
-// A client agent and, behind it, a real server: they take the place of the one agent that a recorded conversation asks
-// for. Arguments: the command of the client, then what that agent would be given. $PAIR_CONSUL is the real program.
+// Starts a client agent and a Consul server in place of the single agent that a recorded scenario expects. The
+// arguments are the client's command, followed by that agent's arguments. $PAIR_CONSUL is the Consul binary.
 import { spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,7 +10,7 @@ const words = process.argv.slice(2);
 const start = words.indexOf('agent');
 const [program, ...first] = words.slice(0, start);
 const config = JSON.parse(readFileSync(words[words.indexOf('-config-file') + 1], 'utf8'));
-/** What is neither the kind of agent nor where it finds its files. */
+/** All arguments except -dev, -config-file and -data-dir. */
 const others = words
   .slice(start + 1)
   .filter(

@@ -1,4 +1,4 @@
-/** Programs that nobody here wrote: where install.sh and peer.sh put them, or the one line that says what is missing. */
+/** Locates the third-party programs that install.sh and peer.sh download, and reports missing ones. */
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
@@ -10,14 +10,17 @@ const unpacked = join(clients, 'root');
 
 export interface Client {
   readonly path: string;
-  /** What it must find in its environment, its libraries above all. */
+  /** The environment that the program needs, mainly its library path. */
   readonly env: NodeJS.ProcessEnv;
 }
 
-/** Scripts that ran in this process: each fetches at most once, and fails at most once. */
+/** The output of each script that has run in this process, so that it runs only once. */
 const ran = new Map<string, string>();
 
-/** Runs a script that fetches a client. @returns its last line, or undefined when it could not. */
+/**
+ * Runs a script that downloads a program.
+ * @returns the path that it prints, or undefined if it failed.
+ */
 function fetched(script: string): string | undefined {
   if (!ran.has(script)) {
     let path = '';
@@ -26,14 +29,14 @@ function fetched(script: string): string | undefined {
         .toString()
         .trim();
     } catch {
-      // The script has said why.
+      // The script has already printed the reason.
     }
     ran.set(script, path);
   }
   return ran.get(script) === '' ? undefined : ran.get(script);
 }
 
-/** Where a program is, of these folders; looked for again when install.sh has run. */
+/** Finds a program in these folders, and runs install.sh first if it is missing. */
 function pathIn(folders: readonly string[], name: string): string | undefined {
   const paths = folders.map((folder) => join(folder, name));
   if (!paths.some((path) => existsSync(path))) fetched('test/interop/support/install.sh');
@@ -42,7 +45,7 @@ function pathIn(folders: readonly string[], name: string): string | undefined {
 
 const installed = (process.env['PATH'] ?? '').split(delimiter);
 
-/** A program of Debian: installed, or unpacked beside the system. */
+/** Finds a program from a Debian package, either installed or unpacked in the cache. */
 export function debianClient(name: string): Client | undefined {
   const local = ['/usr/bin', ...systemFolders].map((at) => join(unpacked, at));
   const path = pathIn([...installed, ...systemFolders, ...local], name);
@@ -53,16 +56,16 @@ export function debianClient(name: string): Client | undefined {
   return { path, env: { ...process.env, LD_LIBRARY_PATH: lib.join(delimiter) } };
 }
 
-/** A program that Debian does not have: installed, or unpacked beside the system. */
+/** Finds a program that Debian does not ship, either installed or unpacked in the cache. */
 export function otherClient(name: string): Client | undefined {
   const path = pathIn([...installed, join(clients, 'others/bin')], name);
   return path === undefined ? undefined : { path, env: process.env };
 }
 
-/** Where services are that users do not call. */
+/** Folders of daemons, which are usually not on the PATH. */
 const systemFolders = ['/usr/sbin', '/lib/systemd'];
 
-/** Debian's folder of libraries for this processor. */
+/** Debian's library folder for this CPU architecture. */
 const libraryTriplet = process.arch === 'arm64' ? 'aarch64-linux-gnu' : 'x86_64-linux-gnu';
 
 /** The entry file of the npm package `consul`. */
@@ -72,14 +75,14 @@ export function npmConsul(): string | undefined {
   return existsSync(path) ? path : undefined;
 }
 
-/** The real Consul 1.8.7. */
+/** Returns the path of Consul 1.8.7. */
 export function realConsul(): string | undefined {
   return fetched('test/bench/support/peer.sh');
 }
 
 /**
- * A suite that needs clients: skipped with one line when one is missing, failed in CI.
- * @param found what was looked for, by name
+ * Defines a suite that needs external programs. If one is missing, the suite is skipped with a message, or fails in CI.
+ * @param found the lookup result for each program, by name.
  */
 export function describeWith<T extends Readonly<Record<string, unknown>>>(
   name: string,

@@ -1,4 +1,6 @@
-/** Real members of gossip pools, each a process on an address of its own: of loopback, or of a network namespace. */
+/**
+ * Runs Serf and Consul agents as gossip members, each in its own process on a loopback or network namespace address.
+ */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
@@ -10,14 +12,14 @@ const run = promisify(execFile);
 const cache = join(import.meta.dirname, '../../../.cache/peer/usr/bin');
 const binaryOf = (name: string): string => (existsSync(join(cache, name)) ? join(cache, name) : name);
 
-/** What both show of a member. */
+/** The member fields that both Serf and Consul report. */
 export interface PeerMember {
   readonly name: string;
   readonly status: string;
   readonly tags: Readonly<Record<string, string>>;
 }
 
-/** Whether a program is there to test against. */
+/** Returns true if the program is available. */
 export async function hasProgram(name: 'serf' | 'consul'): Promise<boolean> {
   return run(binaryOf(name), ['version']).then(
     () => true,
@@ -28,11 +30,11 @@ export async function hasProgram(name: 'serf' | 'consul'): Promise<boolean> {
 export interface PeerOptions {
   readonly name: string;
   readonly address: string;
-  /** For the files it writes. */
+  /** The folder for the files that the agent writes. */
   readonly directory: string;
-  /** More flags of its `agent`. */
+  /** Additional flags for the `agent` command. */
   readonly args?: readonly string[];
-  /** What goes before a command so that it runs in the network namespace of the address; default: nothing. */
+  /** An optional command prefix that enters the network namespace of the address. */
   readonly enter?: readonly string[];
 }
 
@@ -60,12 +62,11 @@ class Peer {
     return this.#child.exitCode !== null || this.#child.signalCode !== null;
   }
 
-  /** Sends a signal to the process, by its id. */
   signal(name: NodeJS.Signals): void {
     this.#child.kill(name);
   }
 
-  /** Ends it without a word and waits until it is gone. */
+  /** Sends SIGKILL and waits for the exit. */
   async kill(): Promise<void> {
     if (this.hasExited) return;
     const exited = once(this.#child, 'exit');
@@ -93,7 +94,7 @@ export class SerfPeer extends Peer {
       ],
       options,
     );
-    await waitUntil(`serf agent ${name} to answer`, () =>
+    await waitUntil(`serf agent ${name} to respond`, () =>
       peer.members().then(
         () => true,
         () => false,
@@ -107,7 +108,7 @@ export class SerfPeer extends Peer {
     this.#directory = options.directory;
   }
 
-  /** `serf COMMAND`, its standard output. */
+  /** Runs `serf COMMAND` and returns its standard output. */
   async command(command: string, ...args: readonly string[]): Promise<string> {
     const { stdout } = await run(binaryOf('serf'), [command, `-rpc-addr=${this.address}:7373`, ...args]);
     return stdout;
@@ -119,7 +120,7 @@ export class SerfPeer extends Peer {
     return members.map(({ name, status, tags }) => ({ name, status, tags }));
   }
 
-  /** User events it has delivered, `NAME PAYLOAD` each. */
+  /** The user events that the agent has received, each as `NAME PAYLOAD`. */
   get events(): readonly string[] {
     const path = join(this.#directory, `${this.name}.events`);
     return existsSync(path) ? readFileSync(path, 'utf8').trimEnd().split('\n') : [];
@@ -140,7 +141,7 @@ export class SerfPeer extends Peer {
 
 const consulStatus = ['none', 'alive', 'leaving', 'left', 'failed'];
 
-/** How often, and how long apart (ms), a request is repeated for want of a leader. */
+/** The number of retries while there is no leader, and the delay between them (ms). */
 const leaderAttempts = 40;
 const leaderPauseMs = 500;
 
@@ -162,7 +163,7 @@ export class ConsulPeer extends Peer {
       ],
       options,
     );
-    await waitUntil(`consul agent ${name} to answer`, () =>
+    await waitUntil(`consul agent ${name} to respond`, () =>
       peer.members().then(
         () => true,
         () => false,
@@ -171,7 +172,7 @@ export class ConsulPeer extends Peer {
     return peer;
   }
 
-  /** @throws Error when the answer is no success. */
+  /** @throws Error if the response status is not successful. */
   async request(
     method: 'GET' | 'PUT' | 'POST' | 'DELETE',
     path: string,
@@ -181,7 +182,7 @@ export class ConsulPeer extends Peer {
     const response = await fetch(`http://${this.address}:8500/v1/${path}`, { method, ...(body ? { body } : {}) });
     const text = await response.text();
     if (response.ok) return text;
-    // A server among the peers may still be electing itself.
+    // A server in the pool may still be in its election.
     if (text === 'No cluster leader' && attemptsLeft > 0) {
       await new Promise((resolve) => setTimeout(resolve, leaderPauseMs));
       return this.request(method, path, body, attemptsLeft - 1);

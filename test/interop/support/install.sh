@@ -1,18 +1,19 @@
 #!/bin/sh
-# Fetches the clients of the interop suite, without installing them: HAProxy and DNS resolvers as this Debian ships them
-# and Prometheus as Debian 11 does, unpacked beside the system into .cache/clients/root; the npm package `consul` into
-# .cache/clients/npm; Traefik and Vault from conda-forge, where micromamba is, into .cache/clients/others (a download of
-# 170 MB, 650 MB unpacked). Real Consul comes with test/bench/support/peer.sh. Does nothing when all is there.
+# Downloads the programs that the interop tests need into .cache/clients, without installing them:
+# - root: HAProxy and the DNS resolvers from this Debian release, and Prometheus from Debian 11.
+# - npm: the npm package `consul`.
+# - others: Traefik and Vault from conda-forge, if micromamba is available (170 MB to download, 650 MB unpacked).
+# Programs that are already present are skipped. test/bench/support/peer.sh downloads Consul itself.
 set -eu
 
-# The newest that runs on Node.js 20.
+# The newest version that runs on Node.js 20.
 npm_consul=2.0.1
 clients=$(cd "$(dirname "$0")/../../.." && pwd)/.cache/clients
 root=$clients/root
 others=$clients/others
 packages='haproxy dnsmasq-base bind9 bind9-dnsutils unbound systemd-resolved'
 
-# Installed, or unpacked here.
+# Succeeds if every program is installed or already unpacked.
 debian_is_there() {
   for program in haproxy prometheus dnsmasq named dig unbound systemd-resolved; do
     found=$(PATH=$PATH:/usr/sbin:/lib/systemd:$root/usr/sbin:$root/usr/bin:$root/lib/systemd command -v "$program") || return 1
@@ -29,7 +30,7 @@ fi
 
 if ! { [ -x "$others/bin/traefik" ] && [ -x "$others/bin/vault" ]; }; then
   if command -v micromamba >/dev/null 2>&1; then
-    # Packages are kept only as long as it takes to unpack them.
+    # The package cache is deleted after unpacking.
     micromamba --root-prefix "$clients/packages" create -qy -p "$others" -c conda-forge 'traefik=3' 'vault=2' >&2
     rm -rf "$clients/packages"
   else
@@ -42,13 +43,13 @@ if ! debian_is_there; then
   archives=$clients/archives
   lists=$clients/lists
   mkdir -p "$archives/partial" "$lists/partial" "$root"
-  # No lock of the system is needed where it is not touched.
+  # The system is not modified, so apt needs no lock.
   apt() { apt-get -qy -o Debug::NoLocking=1 -o APT::Sandbox::User=root -o Dir::Cache::archives="$archives" "$@" >&2; }
-  # Only what this system lacks, with the libraries.
+  # Download only the packages and libraries that this system lacks.
   # shellcheck disable=SC2086
   download() { apt --no-install-recommends --download-only install $packages; }
   download || { apt-get -q update >&2 && download; }
-  # Debian 12 builds Prometheus without consul_sd_configs; Debian 11 with. The first archive whose path ends in /debian.
+  # Prometheus has consul_sd_configs in Debian 11 but not in 12. Use the first mirror whose path ends in /debian.
   archive=$(cat /etc/apt/sources.list /etc/apt/sources.list.d/*.list /etc/apt/sources.list.d/*.sources 2>/dev/null |
     grep -v '^ *#' | grep -oE '[a-z+]+://[^] ]+/debian/?( |$)' | head -n 1 | tr -d ' ')
   [ -n "$archive" ] || { echo "interop: no Debian archive among apt's sources to fetch prometheus from" >&2; exit 1; }

@@ -1,4 +1,4 @@
-/** The other end of `serf-member.ts`: starts a member of ours as a process and talks with it. */
+/** Starts `serf-member.ts` as a child process and sends commands to it. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -15,11 +15,11 @@ export interface MemberConfig {
   readonly address: string;
   readonly port: number;
   readonly tags: Readonly<Record<string, string>>;
-  /** Times and limits of which agent. */
+  /** Selects the timings and limits of a Serf or a Consul agent. */
   readonly settings: 'serf' | 'consul';
   /** Base64; turns encryption on. */
   readonly key?: string;
-  /** Path of the file by which it finds its pool again. */
+  /** The path of the Serf snapshot that is used to rejoin the pool. */
   readonly snapshot?: string;
 }
 
@@ -50,7 +50,7 @@ export class OwnMember {
   #lastId = 0;
   #log = '';
 
-  /** @param enter what goes before the command so that it runs on its machine. */
+  /** @param enter a command prefix that enters the member's network namespace. */
   static async start(config: MemberConfig, enter: readonly string[] = []): Promise<OwnMember> {
     built ??= build({
       absWorkingDir: root,
@@ -93,7 +93,7 @@ export class OwnMember {
     return this.#child.exitCode;
   }
 
-  /** @throws Error with what it said when it could not. */
+  /** @throws Error with the member's error text if the command fails. */
   async ask<T>(command: MemberCommand): Promise<T> {
     if (this.#hasExited) throw new Error(`${this.name} has ended`);
     const id = ++this.#lastId;
@@ -115,7 +115,7 @@ export class OwnMember {
     this.#child.kill(name);
   }
 
-  /** Ends it without a word and waits until it is gone. */
+  /** Sends SIGKILL and waits for the exit. */
   async kill(): Promise<void> {
     if (this.#hasExited) return;
     const exited = once(this.#child, 'exit');

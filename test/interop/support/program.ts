@@ -1,4 +1,4 @@
-/** A client program in a process of its own, with what it wrote at hand when a test fails. */
+/** Runs an external program and captures its output for failure messages. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { waitUntil } from '../../helpers/wait.ts';
 import type { Client } from './clients.ts';
 
-/** Longest orderly end before it is killed (ms). */
+/** The timeout of a graceful shutdown, after which the program is killed (ms). */
 const stopLimitMs = 5_000;
 
 export class Program {
@@ -21,17 +21,16 @@ export class Program {
     }
   }
 
-  /** Everything it wrote so far. */
+  /** The output so far. */
   get log(): string {
     return this.#log;
   }
 
-  /** Makes it do what a signal means to it, as to go on (`SIGCONT`). */
   signal(name: NodeJS.Signals): void {
     this.#child.kill(name);
   }
 
-  /** Stops it for a while, and waits until none of its threads runs any more: those on their way answer still. */
+  /** Sends SIGSTOP and waits until all threads have stopped, because a running thread could still send a response. */
   async freeze(): Promise<void> {
     this.signal('SIGSTOP');
     const threads = `/proc/${this.#child.pid}/task`;
@@ -40,13 +39,16 @@ export class Program {
     await waitUntil('all threads to stop', () => readdirSync(threads).every((id) => state(id) === 'T'));
   }
 
-  /** @returns the exit code when it has ended; null when a signal ended it. */
+  /**
+   * Waits for the exit.
+   * @returns the exit code, or null if a signal ended the process.
+   */
   async ended(): Promise<number | null> {
     if (this.#child.exitCode === null && this.#child.signalCode === null) await once(this.#child, 'exit');
     return this.#child.exitCode;
   }
 
-  /** Ends it without a word and waits until it is gone. */
+  /** Sends SIGKILL and waits for the exit. */
   async kill(): Promise<void> {
     if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
     const exited = once(this.#child, 'exit');
@@ -54,7 +56,7 @@ export class Program {
     await exited;
   }
 
-  /** Ends it and waits until it is gone. */
+  /** Sends SIGTERM and waits for the exit. */
   async close(): Promise<void> {
     if (this.#child.pid === undefined || this.#child.exitCode !== null || this.#child.signalCode !== null) return;
     const exited = once(this.#child, 'exit');

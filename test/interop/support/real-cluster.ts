@@ -1,4 +1,4 @@
-/** Real Consul servers and clients on addresses of loopback, each in a process and a folder of its own. */
+/** Runs Consul servers and clients on loopback addresses, each with its own process and folder. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -23,7 +23,7 @@ export interface RealMember {
   readonly http: string;
   /** Its data directory. */
   readonly data: string;
-  /** As gossip would describe it. */
+  /** The server record that a client would get from gossip. */
   readonly server: ConsulServer;
   program: Program;
 }
@@ -41,7 +41,7 @@ export class RealCluster {
     this.#settings = settings;
   }
 
-  /** Starts servers on `addresses` and waits until all of them know their leader. */
+  /** Starts servers on `addresses` and waits until all of them report a leader. */
   async startServers(addresses: readonly string[]): Promise<void> {
     const first = addresses.map((address, at) =>
       this.start(`server-${at + 1}`, address, { server: true, bootstrap_expect: addresses.length }, addresses),
@@ -57,20 +57,20 @@ export class RealCluster {
     return member;
   }
 
-  /** Starts a member again that has ended, on the state it left behind. */
+  /** Restarts a stopped member with its existing data directory. */
   restart(member: RealMember): void {
     member.program = this.#run(member.name);
   }
 
   async ready(member: RealMember): Promise<void> {
     await waitUntil(
-      () => `${member.name} to know the leader: ${member.program.log.slice(-4_000)}`,
+      () => `${member.name} to report a leader: ${member.program.log.slice(-4_000)}`,
       async () => /:\d+/.test(await get(`${member.http}/v1/status/leader`)),
       60_000,
     );
   }
 
-  /** The member that leads. */
+  /** Waits for a leader and returns it. */
   async leader(): Promise<RealMember> {
     return await waitUntil('a leader', async () => {
       for (const { http } of this.members) {

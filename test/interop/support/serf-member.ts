@@ -1,6 +1,6 @@
 /**
- * A member of ours in a process of its own: reads commands from its standard input and writes answers to its standard
- * output, one JSON object a line; its log goes to standard error.
+ * Runs a Portolan Serf member in its own process. It reads commands from stdin and writes responses to stdout, one JSON
+ * object per line, and logs to stderr.
  */
 import { createInterface } from 'node:readline';
 import {

@@ -1,4 +1,4 @@
-/** What the scenes of clients beside real ones have in common: under which servers, watchers, tokens. */
+/** Shared setup for the tests that compare Portolan and Consul clients: server kinds, blocking queries and tokens. */
 import { wantedKinds } from '../../chaos/support/cluster-kind.ts';
 import type { Cluster, Kind, Member } from '../../helpers/agents/cluster.ts';
 import { countFrom } from '../../helpers/settings.ts';
@@ -13,16 +13,16 @@ export interface Kinds {
   readonly clients: Kind;
 }
 /**
- * Servers of both kinds: PORTOLAN_SERVERS names one, PORTOLAN_SERVER_COUNT says how many (3). PORTOLAN_PEERS=consul
- * puts real clients in the place of ours, to see what the scenes ask of the real thing.
+ * By default, the tests run with both kinds of server. PORTOLAN_SERVERS selects one kind, and PORTOLAN_SERVER_COUNT the
+ * number (3). PORTOLAN_PEERS=consul replaces the Portolan clients with Consul, to validate the tests themselves.
  */
 export const sidecarCases: readonly Kinds[] = serverKinds.flatMap((servers) =>
   wantedKinds().map((clients) => ({ servers, clients })),
 );
 
-/** Until everybody knows what somebody has registered (ms). */
+/** The timeout for a registration to become visible on all agents (ms). */
 export const syncLimitMs = 15_000;
-/** From the return of the servers until the catalog is right: a failed full sync is repeated within 30 s (ms). */
+/** The timeout for the catalog to converge after an outage (ms). A failed full sync is retried within 30 s. */
 export const recoveryLimitMs = 60_000;
 
 export interface CatalogService {
@@ -32,9 +32,9 @@ export interface CatalogService {
 
 export const masterToken = '00000000-0000-4000-8000-000000000001';
 export const agentToken = '00000000-0000-4000-8000-000000000002';
-/** Of the token of those who show none; servers make it when they begin to enforce ACLs. */
+/** The accessor of the anonymous token, which servers create when they enable ACLs. */
 const anonymousAccessor = '00000000-0000-0000-0000-000000000002';
-/** What an agent may do for itself. */
+/** The rules of the agent token. */
 export const agentRules =
   'node_prefix "" { policy = "write" } service_prefix "" { policy = "read" } agent_prefix "" { policy = "read" }';
 
@@ -42,15 +42,15 @@ export function withToken(token: string): { readonly headers: Readonly<Record<st
   return { headers: token === '' ? {} : { 'X-Consul-Token': token } };
 }
 
-/** Settings of ACLs for every member, and of servers. */
+/** Returns the ACL settings for a server or a client. */
 export function aclSettings(server: boolean): Readonly<Record<string, unknown>> {
   const tokens = { agent: agentToken, ...(server ? { master: masterToken } : {}) };
   return { enabled: true, default_policy: 'deny', tokens };
 }
 
 /**
- * Starts the servers, and writes a policy and a token of each name in `rules`, by which the token's secret is found.
- * Waits until every server has them: a client asks any of them, and remembers for 30 s that there is no such token.
+ * Starts the servers and creates a policy and a token for each entry of `tokens`. It waits until every server has them,
+ * because a client may query any server and caches a missing token for 30 s.
  */
 export async function startServersWithTokens(
   cluster: Cluster,
@@ -85,9 +85,9 @@ export async function startServersWithTokens(
 }
 
 /**
- * Starts the clients, and waits until the catalog has what each says of itself, and until each asks for tokens in the
- * present way: a real one takes up to 30 s to look again whether all servers do, and until then knows no token without
- * a policy, the anonymous one least of all. Its tag `acls` says so.
+ * Starts the clients and waits until each has synced its node and has left legacy ACL mode, as its `acls` tag shows. A
+ * Consul client takes up to 30 s to notice that all servers support the new ACLs. Until then it cannot resolve tokens
+ * without a policy, including the anonymous token.
  */
 export async function startClientsWithTokens(cluster: Cluster): Promise<void> {
   const asMaster = withToken(masterToken);
@@ -100,7 +100,7 @@ export async function startClientsWithTokens(cluster: Cluster): Promise<void> {
           '/v1/catalog/nodes',
           asMaster,
         );
-        // The leader makes the node, its own agent adds this.
+        // The leader creates the node, and the agent's first sync adds the metadata.
         return nodes.some(({ Node, Meta }) => Node === client.name && Object.keys(Meta ?? {}).length > 0);
       },
       recoveryLimitMs,
@@ -118,7 +118,7 @@ export async function startClientsWithTokens(cluster: Cluster): Promise<void> {
   }
 }
 
-/** A blocking query that is asked again and again, as clients do. */
+/** Repeats a blocking query in a loop, as API clients do. */
 export class Watch {
   readonly path: string;
   last = '';
