@@ -47,7 +47,7 @@ function subscribe(options: { since?: string; types?: string[]; events?: string[
 const cursor = (timeNano: string): string => `${timeNano.slice(0, -9)}.${timeNano.slice(-9)}`;
 
 describe('events', () => {
-  test('come in the order of a real engine', async () => {
+  test('are emitted in the same order as by a real engine', async () => {
     const feed = subscribe();
     await clock.advance(0);
     const id = engine.run({ name: 'web' });
@@ -68,7 +68,7 @@ describe('events', () => {
     expect(feed.actions).toEqual(['start', 'health_status: healthy']);
   });
 
-  test('since replays from its exact time on, and then goes on live', async () => {
+  test('since replays events from that exact time and then continues with live events', async () => {
     const first = subscribe();
     await clock.advance(0);
     const id = engine.run({ name: 'web' });
@@ -83,7 +83,7 @@ describe('events', () => {
     expect(after.actions).toEqual(['pause']);
   });
 
-  test('exec noise pushes a die out of the replay buffer, the list still tells', async () => {
+  test('exec events push a die event out of the replay buffer, but the container list is still correct', async () => {
     const noisy = engine.run({ name: 'noisy' });
     const gone = engine.run({ name: 'gone' });
     engine.die(gone);
@@ -94,7 +94,7 @@ describe('events', () => {
     expect((await engine.listContainers({ all: false })).map(({ Id }) => Id)).toEqual([noisy]);
   });
 
-  test('a bad since is answered with 500, as on a real engine', async () => {
+  test('an invalid since fails with status 500, as on a real engine', async () => {
     const feed = subscribe({ since: '10m' });
     await clock.advance(0);
     expect(feed.ended.reason).toMatchObject({ statusCode: 500 });
@@ -102,7 +102,7 @@ describe('events', () => {
 });
 
 describe('failures', () => {
-  test('a daemon that is away breaks streams and refuses requests, a new process has forgotten its events', async () => {
+  test('a stopped daemon breaks streams and rejects requests, and a restarted one has no old events', async () => {
     const id = engine.run({ name: 'web' });
     const feed = subscribe();
     await clock.advance(0);
@@ -118,7 +118,7 @@ describe('failures', () => {
     expect(await engine.listContainers({ all: false })).toEqual([]);
   });
 
-  test('a request takes its latency by the clock and can be aborted', async () => {
+  test('a request takes its latency in virtual time and can be aborted', async () => {
     engine.latencyMs = 100;
     const at: number[] = [];
     void engine.info().then(() => at.push(clock.monotonicMs()));
@@ -130,7 +130,7 @@ describe('failures', () => {
     expect(await aborted).toMatchObject({ message: 'no longer wanted' });
   });
 
-  test('a stream may break, or end in good order', async () => {
+  test('a stream can be aborted or closed normally', async () => {
     const [broken, ended] = [subscribe(), subscribe()];
     await clock.advance(0);
     expect(engine.subscribers).toBe(2);
@@ -151,7 +151,7 @@ describe('failures', () => {
 });
 
 describe('inspect', () => {
-  test('a wildcard publish shows both families, unpublished is null, stopped is empty', () => {
+  test('a wildcard binding lists both address families, an unpublished port is null, and a stopped container has no ports', () => {
     const id = engine.run({ name: 'web', exposed: ['443/tcp'], published: { '80/tcp': [{ HostPort: '8080' }] } });
     expect(engine.inspectNow(id).NetworkSettings?.Ports).toEqual({
       '443/tcp': null,
@@ -165,16 +165,16 @@ describe('inspect', () => {
     expect(engine.inspectNow(id).State).toMatchObject({ Status: 'exited', Running: false, ExitCode: 143 });
   });
 
-  test('an unknown container is 404; --rm removes at the end', async () => {
+  test('an unknown container gives 404, and --rm removes a container when it exits', async () => {
     const id = engine.run({ name: 'once', autoRemove: true });
     engine.die(id);
     await expect(engine.inspectContainer(id)).rejects.toMatchObject({ statusCode: 404 });
-    await expect(engine.inspectContainer('nobody')).rejects.toMatchObject({ statusCode: 404 });
+    await expect(engine.inspectContainer('unknown')).rejects.toMatchObject({ statusCode: 404 });
   });
 });
 
 describe('exec', () => {
-  test('gives the handler’s result, cut to its end', async () => {
+  test('returns the handler’s result with the last bytes of its output', async () => {
     const id = engine.run({ name: 'web' });
     engine.onExec = () => ({ exitCode: 1, output: '0123456789' });
     const result = await engine.exec(id, { argv: ['x'], timeoutMs: 1000, outputBytesMax: 4 });
@@ -182,7 +182,7 @@ describe('exec', () => {
     expect(result).toMatchObject({ exitCode: 1, outputBytesTotal: 10, timedOut: false });
   });
 
-  test('times out by the clock, and is refused on a paused container', async () => {
+  test('times out in virtual time, and is rejected for a paused container', async () => {
     const id = engine.run({ name: 'web' });
     engine.onExec = () => ({ durationMs: 60_000 });
     const running = engine.exec(id, { argv: ['x'], timeoutMs: 1000, outputBytesMax: 4 });
@@ -195,10 +195,10 @@ describe('exec', () => {
   });
 });
 
-test('tells of a network by name and by id what kind it is, and nothing of one that nobody uses', async () => {
+test('inspects a network by name or ID, and gives 404 for an unknown one', async () => {
   engine.networks.set('backend', { Driver: 'bridge', Internal: true });
   engine.create({ name: 'db', networkMode: 'backend' });
   const { Id } = await engine.inspectNetwork('backend');
   expect(await engine.inspectNetwork(Id!)).toMatchObject({ Name: 'backend', Driver: 'bridge', Internal: true });
-  await expect(engine.inspectNetwork('nobody')).rejects.toMatchObject({ statusCode: 404 });
+  await expect(engine.inspectNetwork('unknown')).rejects.toMatchObject({ statusCode: 404 });
 });

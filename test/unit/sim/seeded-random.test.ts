@@ -9,7 +9,7 @@ const draw = (random: SeededRandom): unknown[] => [
   random.fork().next(),
 ];
 
-test('the same seed gives the same values, another seed gives others', () => {
+test('the same seed gives the same values, and a different seed gives different ones', () => {
   fc.assert(
     fc.property(fc.maxSafeNat(), (seed) => {
       expect(draw(new SeededRandom(seed))).toEqual(draw(new SeededRandom(seed)));
@@ -18,7 +18,7 @@ test('the same seed gives the same values, another seed gives others', () => {
   );
 });
 
-test('numbers lie in [0, 1) and spread evenly', () => {
+test('numbers are uniformly distributed in [0, 1)', () => {
   const random = new SeededRandom(1);
   const buckets = Array.from({ length: 10 }, () => 0);
   for (let i = 0; i < 10_000; i++) {

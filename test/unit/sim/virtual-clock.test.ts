@@ -4,7 +4,7 @@ import { sleep } from '../../../src/interfaces/index.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 describe('the virtual clock', () => {
-  test('fires timers by due time, equal ones in the order they were set', () => {
+  test('fires timers in order of due time, and ties in order of creation', () => {
     fc.assert(
       fc.property(fc.array(fc.nat(50), { maxLength: 60 }), (delays) => {
         const clock = new VirtualClock();
@@ -24,7 +24,7 @@ describe('the virtual clock', () => {
     );
   });
 
-  test('does not fire a cancelled timer, nor one that is not due', () => {
+  test('does not fire timers that are cancelled or not yet due', () => {
     const clock = new VirtualClock();
     const fired: string[] = [];
     const cancelled = clock.after(5, () => fired.push('cancelled'));
@@ -38,7 +38,7 @@ describe('the virtual clock', () => {
     expect(clock.pendingTimers).toBe(1);
   });
 
-  test('lets promises run between two timers, so that a loop of sleeps keeps time', async () => {
+  test('drains promises between timers, so that a loop of sleeps stays on schedule', async () => {
     const clock = new VirtualClock();
     const at: number[] = [];
     void (async () => {
@@ -52,7 +52,7 @@ describe('the virtual clock', () => {
     expect(clock.monotonicMs()).toBe(45);
   });
 
-  test('advanceUntil stops at the timer that made the condition true, and fails when nothing does', async () => {
+  test('advanceUntil stops at the timer that makes the condition true, and throws at its limit', async () => {
     const clock = new VirtualClock();
     let count = 0;
     const tick = (): void => {
@@ -65,7 +65,7 @@ describe('the virtual clock', () => {
     await expect(clock.advanceUntil(() => count === 99, 1000)).rejects.toThrow('within 1000 ms');
   });
 
-  test('wall time may jump, monotonic time does not', () => {
+  test('a jump in wall time does not affect monotonic time', () => {
     const clock = new VirtualClock({ wallStartMs: 1000 });
     clock.advanceSync(5);
     clock.jumpWall(-500);

@@ -1,4 +1,4 @@
-// Which commands are refused, which fail after the commit, and which stop the server.
+// Tests which commands are rejected up front, which fail after the commit, and which stop the server.
 import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import {
@@ -46,14 +46,14 @@ describe('before the proposal', () => {
     ['an inexact integer', () => encodeShape(shapes.int, 2 ** 53)],
     ['a duration that is NaN', () => encodeShape(shapes.durationNs, Number.NaN)],
     ['a time zone offset of 24 hours', () => encodeShape(shapes.time, '2030-01-01T00:00:00+24:00')],
-  ])('the encoder refuses %s', (_, encode) => {
+  ])('the encoder rejects %s', (_, encode) => {
     expect(encode).toThrow(MsgpackError);
   });
 
   test.each([
     ['more values than a request may hold', { Tags: Array.from({ length: 2_200_000 }, () => '') }, /more values/],
     ['more bytes than a follower accepts', { Address: 'x'.repeat(33 * 1024 * 1024) }, /the limit is 33554432/],
-  ])('a command with %s is refused', (_, fields, text) => {
+  ])('a command with %s is rejected', (_, fields, text) => {
     const request = { Datacenter: 'dc1', Node: 'n', Address: '', Service: service({ Service: 'web', ...fields }) };
     expect(() => prepareCommand({ type: 'Register', request })).toThrow(text);
   });
@@ -73,7 +73,7 @@ describe('a committed command', () => {
     expect(store.nodeService('n', 'web')?.Port).toBe(Number.MAX_SAFE_INTEGER);
   });
 
-  test('that lacks a part fails instead of throwing', () => {
+  test('with a missing field returns an error instead of throwing', () => {
     expect(applyEntry(new StateStore(), 'ConnectCA', { Op: 'set-config' })).toBeInstanceOf(CommandFaultError);
   });
 
@@ -100,7 +100,7 @@ describe('a committed command', () => {
   });
 });
 
-describe('a snapshot holds', () => {
+describe('a snapshot preserves', () => {
   test('an intention without times', async () => {
     const store = new StateStore();
     applyEntry(store, 'Intention', { Op: 'create', Intention: { ID: uuid } });
@@ -173,9 +173,9 @@ describe('discovery chains', () => {
   });
 
   test.each([
-    ['too deep', 257, ['a'], /nests more than 256 splitters/],
+    ['nested too deeply', 257, ['a'], /nests more than 256 splitters/],
     ['doubling at each level', 40, ['a', 'b'], /expands to more than 250000 splits/],
-  ])('splitters that are %s fail with a limit', (_, levels, names, text) => {
+  ])('splitters that are %s exceed a limit', (_, levels, names, text) => {
     const store = new StateStore();
     write(store, { Kind: 'proxy-defaults', Name: 'global', Config: { protocol: 'http' } });
     const splitter = (Name: string, next: number) =>

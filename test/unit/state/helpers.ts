@@ -23,7 +23,7 @@ export function check(
   };
 }
 
-/** Registers at the next index and returns that. */
+/** Applies a registration at the next index and returns that index. */
 export function register(store: StateStore, request: Partial<RegisterRequest> & { readonly Node: string }): number {
   const index = store.lastIndex + 1;
   store.apply(index, { type: 'Register', request: { Datacenter: 'dc1', Address: '192.0.2.1', ...request } });

@@ -1,4 +1,4 @@
-// The sequence of writes that was sent to the real server, and every index that moved with each: replayed as a table.
+// Replays a sequence of writes that was recorded from a Consul server, and compares every index after each write.
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { CallError, type KvOp, type TxnOp } from '../../../src/model/index.ts';
@@ -14,7 +14,7 @@ const recording = JSON.parse(
   readFileSync(new URL('../../fixtures/raft/index-semantics.json', import.meta.url), 'utf8'),
 ) as { readonly steps: readonly Step[] };
 
-/** The recorded queries, and what the store says of them; no answer of the API has the index 0. */
+/** The index that the store returns for each recorded query. The API never returns index 0. */
 const queries: Readonly<Record<string, (store: StateStore) => number>> = {
   nodes: (store) => store.nodes().index,
   services: (store) => store.services().index,
@@ -40,7 +40,7 @@ const queries: Readonly<Record<string, (store: StateStore) => number>> = {
   last: (store) => store.lastIndex,
 };
 
-/** The command that the endpoint made of the request; a session's ID is the one it answered with. */
+/** Converts a recorded request to its log command. A new session takes its ID from the recorded response. */
 function commandOf(request: NonNullable<Step['request']>, response: unknown): Command {
   const url = new URL(request.path, 'http://localhost');
   const dc = { Datacenter: 'dc1' };
@@ -92,7 +92,7 @@ function commandOf(request: NonNullable<Step['request']>, response: unknown): Co
   return { type: 'KVS', request: kvs };
 }
 
-/** An operation of a transaction, with the fields that the endpoint fills in. */
+/** Converts a transaction operation and adds the fields that the endpoint fills in. */
 function opOf(given: object): TxnOp {
   const [[kind, op]] = Object.entries(given) as [[string, Record<string, unknown>]];
   const record = op[kind] as object;
@@ -106,9 +106,9 @@ function opOf(given: object): TxnOp {
 
 const steps = recording.steps.slice(1);
 
-describe('every index moves as it does on the real server', () => {
+describe('every index changes as it does in Consul', () => {
   const store = new StateStore();
-  // What the recorded server had written before the first step: itself at 5, its agent's node metadata at 7.
+  // Before the first step, the recorded server had registered itself at index 5 and synced its node metadata at 7.
   const self = { Datacenter: 'dc1', Node: 's1', Address: '127.0.0.1' };
   store.apply(5, {
     type: 'Register',
@@ -125,14 +125,14 @@ describe('every index moves as it does on the real server', () => {
   };
   take(recording.steps[0]!.index_changes);
 
-  test('the recording is there', () => {
+  test('the recording is complete', () => {
     expect(steps.length).toBe(51);
     expect(Object.keys(expected).toSorted()).toEqual(Object.keys(queries).toSorted());
   });
 
   test.each(steps.map((step, at) => [at + 1, step.step, step] as const))('%i %s', (_, __, step) => {
     const logged = step.index_changes['last'];
-    // What the endpoint refuses never reaches the log.
+    // A request that the endpoint rejects never reaches the log.
     if (logged !== undefined) {
       let outcome: unknown;
       try {
@@ -143,7 +143,7 @@ describe('every index moves as it does on the real server', () => {
         if (!(error instanceof CallError)) throw error;
         outcome = error.message;
       }
-      // Records hold more than their JSON shows.
+      // Records have more fields than their JSON form.
       if (typeof step.response === 'object') expect(outcome).toMatchObject(step.response!);
       else expect(outcome).toBe(step.response);
     }

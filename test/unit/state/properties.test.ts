@@ -1,4 +1,4 @@
-// Random commands against a naive model: what is answered, which indexes move, who is woken, which objects stay.
+// Compares random commands with a simple model: results, index changes, watcher notifications and object identity.
 import {
   type Arbitrary,
   array,
@@ -21,7 +21,7 @@ const serviceNames = ['web', 'api'];
 const statuses = ['passing', 'critical'];
 const keys = ['', 'a', 'a/b', 'a/b/c', 'ab', 'b', '\u00ff'];
 
-/** An id says its service and a check's id its owner, so no write moves a row from one list to another unseen. */
+/** A service's ID determines its name and a check's ID its service, so no write moves a row between lists. */
 type Op =
   | { readonly op: 'node'; readonly node: string; readonly meta: string }
   | { readonly op: 'service'; readonly node: string; readonly name: string; readonly port: number }
@@ -76,7 +76,7 @@ function commandOf(op: Op, store: StateStore, model: Model): Command {
       return { type: 'Register', request: { ...dc, Node: op.node, Address: '', SkipNodeUpdate: true, Check } };
     }
     case 'broken': {
-      // Everything before the last check is fine, and must be taken back.
+      // Everything before the last check is valid and must be rolled back.
       const Checks = [
         check({ Node: op.node, CheckID: 'c-', Status: 'warning' }),
         check({ Node: op.node, CheckID: 'bad', ServiceID: 'nowhere' }),
@@ -100,7 +100,7 @@ function commandOf(op: Op, store: StateStore, model: Model): Command {
   }
 }
 
-/** The same on the model; false when the command must fail. */
+/** Applies the operation to the model, and returns false if the command must fail. */
 function applyToModel(op: Op, model: Model): boolean {
   const { nodes, kv } = model;
   const ensure = (): ModelNode => {
@@ -182,11 +182,11 @@ const queries: Readonly<Record<string, Query>> = {
     ]),
   ),
 };
-/** Answers that stay the same object while they say the same. */
+/** Queries whose result keeps its identity while it is unchanged. */
 const kept = /^(catalog|health|key|nodes$|any$|passing$|checks)/;
-/** Answers whose index, while they say something, moves for their own watchers only. */
+/** Queries whose index, while the result is not empty, changes only when their watchers are notified. */
 const precise = /^(catalog|health|nodes$)/;
-/** Answers whose index falls to 1 when what they are about vanishes. */
+/** Queries whose index drops to 1 when their subject is deleted. */
 const falls = /^node /;
 
 function expectAnswers(store: StateStore, model: Model): void {
@@ -218,11 +218,11 @@ function textOf(result: unknown): string {
   return JSON.stringify(result, (_, value: unknown) => (typeof value === 'bigint' ? String(value) : value));
 }
 
-test('answers follow a simple model; a watcher misses nothing and is woken for nothing; indexes do not fall', () => {
+test('results match a simple model, watchers get no missed or spurious notifications, and indexes do not decrease', () => {
   assert(
     property(array(opArbitrary, { minLength: 1, maxLength: 40 }), (ops) => {
       const store = new StateStore();
-      // No log has a command at 1: that is the index of an answer about nothing.
+      // Skip index 1, which is the index of an empty result and never that of a real command.
       store.apply(1, { type: 'Tombstone', request: { Datacenter: 'dc1', Op: 'reap', ReapIndex: 0 } });
       const model: Model = { nodes: new Map(), kv: new Map() };
       for (const op of ops) {
@@ -244,23 +244,24 @@ test('answers follow a simple model; a watcher misses nothing and is woken for n
         expectAnswers(store, model);
         for (const [name, query] of Object.entries(queries)) {
           const now = query(store);
-          // Deleting a tree leaves one tombstone, above a deeper prefix; an older one below it may then be the newest
-          // that this prefix sees, and the peer's index falls as well.
+          // Deleting a tree leaves one tombstone, which a longer prefix does not see. That prefix may then use an older
+          // tombstone, so its index decreases, as it does in Consul.
           const deeper = /^(?:prefix|names) (.*)$/.exec(name)?.[1];
           if (op.op === 'delete-tree' && deeper?.startsWith(op.key) === true && deeper !== op.key) continue;
           const then = before.get(name)!;
           const changed = textOf(now.result) !== then.text;
           const moved = now.index !== then.answer.index;
           const about = `${name} at ${JSON.stringify(op)}`;
-          if (changed) expect([moved, woken.has(name)], `missed: ${about}`).toEqual([true, true]);
-          if (!fine) expect([moved, woken.has(name)], `moved by a failure: ${about}`).toEqual([false, false]);
+          if (changed) expect([moved, woken.has(name)], `missed change: ${about}`).toEqual([true, true]);
+          if (!fine) expect([moved, woken.has(name)], `changed by a failed command: ${about}`).toEqual([false, false]);
           if (moved && precise.test(name) && then.text !== '[]') {
-            expect(woken.has(name), `moved unseen: ${about}`).toBe(true);
+            expect(woken.has(name), `index changed without a notification: ${about}`).toBe(true);
           }
-          if (woken.has(name)) expect(moved, `woken for nothing: ${about}`).toBe(true);
-          if (!falls.test(name)) expect(now.index, `fell: ${about}`).toBeGreaterThanOrEqual(then.answer.index);
+          if (woken.has(name)) expect(moved, `spurious notification: ${about}`).toBe(true);
+          if (!falls.test(name))
+            expect(now.index, `index decreased: ${about}`).toBeGreaterThanOrEqual(then.answer.index);
           if (fine && !changed && kept.test(name)) {
-            expect(now.result === then.answer.result, `not kept: ${about}`).toBe(true);
+            expect(now.result === then.answer.result, `identity lost: ${about}`).toBe(true);
           }
         }
       }

@@ -1,4 +1,4 @@
-// Sessions: what begins and ends them, what becomes of their locks; random commands against a simple model.
+// Tests how sessions start and end and what happens to their locks, and compares random commands with a simple model.
 import {
   array,
   assert,
@@ -51,8 +51,8 @@ beforeEach(() => {
   });
 });
 
-describe('creating', () => {
-  test('fills in what is not given', () => {
+describe('creating a session', () => {
+  test('fills in defaults for omitted fields', () => {
     expect(create({})).toBe(one);
     expect(store.session(one.toUpperCase()).result).toEqual([
       {
@@ -74,7 +74,7 @@ describe('creating', () => {
 
   test.each<[string, SessionRequest['Session'], string]>([
     ['no ID', { ID: '' }, 'Missing session ID'],
-    ['an unknown node', { Node: 'nobody' }, 'Missing node registration'],
+    ['an unknown node', { Node: 'unknown' }, 'Missing node registration'],
     ['an unknown behavior', { Behavior: 'explode' }, 'Invalid session behavior: explode'],
     ['an unknown node check', { NodeChecks: ['nope'] }, "Missing check 'nope' registration"],
     [
@@ -84,13 +84,13 @@ describe('creating', () => {
     ],
     ['an unknown check in the old form', { Checks: ['nope'] }, "Missing check 'nope' registration"],
     ['a critical check', { NodeChecks: ['node-check', 'BAD'] }, "Check 'BAD' is in critical state"],
-  ])('with %s is refused', (_, session, problem) => {
+  ])('with %s is rejected', (_, session, problem) => {
     expect(() => create(session)).toThrow(new CallError(problem));
     expect(ids()).toEqual([]);
     expect(changes).toEqual([]);
   });
 
-  test('an unknown operation is refused', () => {
+  test('an unknown operation is rejected', () => {
     const request = { ...dc, Op: 'jump' as never, Session: { ID: one } };
     expect(() => apply({ type: 'Session', request })).toThrow("Invalid Session operation 'jump'");
   });
@@ -121,14 +121,14 @@ describe('a session ends', () => {
     kvs('lock', 'b', one);
     kvs('lock', 'a', one);
     const [session] = store.session(one).result!;
-    // Names in another case are the same names.
+    // The commands spell the names in a different case, which must not matter.
     apply(command);
     expect(ids()).toEqual([]);
     expect([entry('a')?.Session, entry('a')?.LockIndex, entry('a')?.ModifyIndex]).toEqual(['', 1, store.lastIndex]);
     expect(changes.at(-1)).toEqual({ kind: 'ended', session, heldKeys: ['a', 'b'] });
   });
 
-  test('when its node takes another name', () => {
+  test('when its node is renamed', () => {
     const ID = '01000000-0000-4000-8000-00000000000a';
     register(store, { Node: 'old', ID });
     create({ Node: 'old' });
@@ -136,7 +136,7 @@ describe('a session ends', () => {
     expect(ids()).toEqual([]);
   });
 
-  test('but not for a warning, nor for what it is not bound to', () => {
+  test('but not when its check has a warning or an unrelated check fails', () => {
     create({ NodeChecks: ['node-check'] });
     register(store, { Node: 'n', Check: check({ Node: 'n', CheckID: 'node-check', Status: 'warning' }) });
     register(store, {
@@ -147,7 +147,7 @@ describe('a session ends', () => {
     expect(ids()).toEqual([one]);
   });
 
-  test('and what it held goes with it when it says so', () => {
+  test('and its locked keys are deleted if its behavior is delete', () => {
     create({ Behavior: 'delete' });
     kvs('lock', 'mine', one);
     kvs('set', 'other');
@@ -156,7 +156,7 @@ describe('a session ends', () => {
     expect(store.tombstones()).toEqual([{ Key: 'mine', ModifyIndex: store.lastIndex }]);
   });
 
-  test('unknown ones are destroyed already, but a word is no ID', () => {
+  test('destroying an unknown session succeeds, but an ID that is not a UUID is rejected', () => {
     const before = store.sessions().index;
     expect(destroy(two)).toBe(null);
     expect(store.sessions().index).toBe(before);
@@ -167,11 +167,11 @@ describe('a session ends', () => {
 
 describe('watchers of sessions', () => {
   test.each<[string, (store: StateStore, watch: string[]) => { readonly index: number }, boolean]>([
-    ['all', (store, watch) => store.sessions(watch), true],
-    ['one', (store, watch) => store.session(one, watch), true],
-    ['another', (store, watch) => store.session(two, watch), false],
-    ['its node', (store, watch) => store.nodeSessions('N', watch), true],
-    ['another node', (store, watch) => store.nodeSessions('m', watch), false],
+    ['all sessions', (store, watch) => store.sessions(watch), true],
+    ['the changed session', (store, watch) => store.session(one, watch), true],
+    ['another session', (store, watch) => store.session(two, watch), false],
+    ['the sessions of its node', (store, watch) => store.nodeSessions('N', watch), true],
+    ['the sessions of another node', (store, watch) => store.nodeSessions('m', watch), false],
   ])('%s', (_, query, wakes) => {
     for (const step of [() => create({}), () => destroy(one)]) {
       const watch: string[] = [];
@@ -193,7 +193,7 @@ describe('a lock', () => {
     create({ ID: two });
   });
 
-  test('is taken, kept, given back and taken by the next', () => {
+  test('is acquired, held, released and acquired by another session', () => {
     const seen: unknown[] = [];
     const note = (outcome: unknown): unknown =>
       seen.push([outcome, entry('k')?.LockIndex, entry('k')?.Session, String(entry('k')?.Value)]);
@@ -213,12 +213,12 @@ describe('a lock', () => {
       [true, 1, '', 'e'],
       [false, 1, '', 'e'],
       [true, 2, two, 'g'],
-      // A plain write keeps the holder and forgets the count.
+      // A plain write keeps the holder and resets the lock index.
       [null, 0, two, 'h'],
     ]);
   });
 
-  test('taken again with the same value writes nothing', () => {
+  test('acquired again with the same value is not rewritten', () => {
     kvs('lock', 'k', one);
     const { index } = store.kvGet('k');
     expect(kvs('lock', 'k', one)).toBe(true);
@@ -230,7 +230,7 @@ describe('a lock', () => {
     ['unlock', '', 'missing session'],
     ['lock', idOf(9), `invalid session "${idOf(9)}"`],
     ['lock', 'word', 'failed session lookup: index error: UUID must be 36 characters'],
-  ] as const)('%s in the name of "%s" is refused', (op, session, problem) => {
+  ] as const)('%s with session "%s" is rejected', (op, session, problem) => {
     expect(() => kvs(op, 'k', session)).toThrow(new CallError(problem));
   });
 });
@@ -294,7 +294,7 @@ const simpleOp = oneof(
 );
 
 interface Model {
-  /** node → check → critical. */
+  /** Maps each node and check to whether the check is critical. */
   readonly nodes: Map<string, Map<string, boolean>>;
   readonly sessions: Map<string, { readonly node: string; readonly bound: readonly string[]; readonly erase: boolean }>;
   readonly kv: Map<string, { readonly value: number; readonly lockIndex: number; readonly session: string }>;
@@ -324,7 +324,7 @@ function commandOf(op: Op): Command {
   }
 }
 
-/** @returns what the command answers; undefined when it must fail. */
+/** @returns the command's expected result, or undefined if it must fail. */
 function applyToModel(op: Op, model: Model): unknown {
   const end = (id: string): void => {
     const { erase } = model.sessions.get(id)!;
@@ -401,7 +401,7 @@ function expectModel(state: StateStore, model: Model): void {
   }
 }
 
-/** Operations of a transaction that the simple ones can be told as. */
+/** Converts an operation to a transaction operation, if there is an equivalent. */
 function txnOpOf(op: Op): TxnOp | undefined {
   if (op.op !== 'lock' && op.op !== 'unlock' && op.op !== 'set' && op.op !== 'delete') {
     const command = commandOf(op);
@@ -411,7 +411,7 @@ function txnOpOf(op: Op): TxnOp | undefined {
   return { KV: { Verb: op.op, DirEnt: { Key: op.key, Value: Buffer.from([op.value]), Session: op.id } } };
 }
 
-test('locks follow a simple model, and none survives its session; a failed command changes nothing', () => {
+test('locks match a simple model and never outlive their session, and a failed command changes nothing', () => {
   assert(
     property(array(simpleOp, { minLength: 1, maxLength: 60 }), (ops) => {
       const state = new StateStore();
@@ -422,7 +422,7 @@ test('locks follow a simple model, and none survives its session; a failed comma
       });
       const model: Model = { nodes: new Map(), sessions: new Map(), kv: new Map() };
       for (const op of ops) {
-        // The leader gives no ID twice.
+        // The leader never assigns an ID twice.
         if (op.op === 'create' && model.sessions.has(op.id)) continue;
         const expected = applyToModel(op, model);
         const run = (): unknown => state.apply(state.lastIndex + 1, commandOf(op));
@@ -436,7 +436,7 @@ test('locks follow a simple model, and none survives its session; a failed comma
   );
 });
 
-test('a transaction does what its operations do one by one, or nothing at all', () => {
+test('a transaction has the same effect as its operations in sequence, or no effect', () => {
   const groups = array(array(simpleOp, { minLength: 1, maxLength: 5 }), { minLength: 1, maxLength: 12 });
   assert(
     property(groups, (txns) => {
@@ -445,7 +445,7 @@ test('a transaction does what its operations do one by one, or nothing at all', 
       for (const ops of txns) {
         const asTxn = ops.map(txnOpOf);
         if (asTxn.some((op) => op === undefined)) {
-          // Sessions and deregistration are commands of their own.
+          // Session and deregistration operations are applied as separate commands.
           for (const op of ops) {
             if (op.op === 'create' && model.sessions.has(op.id)) continue;
             if (applyToModel(op, model) !== undefined) state.apply(state.lastIndex + 1, commandOf(op));

@@ -1,4 +1,4 @@
-// A recorded snapshot of the real Consul becomes a state, and that state the same snapshot again.
+// Restores snapshots that were recorded from Consul, and checks that they are written back unchanged.
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { gunzipSync } from 'node:zlib';
@@ -50,7 +50,7 @@ function restored(snapshot: Uint8Array, pieceBytes = snapshot.length): StateStor
 
 const written = (store: StateStore): Buffer => Buffer.concat([...writeSnapshot(store.snapshot())]);
 
-/** Where the two snapshots differ, as `type#position path`. Bytes may differ in the order of the user's maps. */
+/** Lists the differences between two snapshots as `type#position path`. The order of user-defined maps is ignored. */
 function differences(a: Uint8Array, b: Uint8Array): readonly string[] {
   const [before, after] = [recordsOf(a), recordsOf(b)];
   const types = (records: readonly Record[]): string => records.map(({ type }) => type).join(' ');
@@ -69,7 +69,9 @@ const { records } = fixture('snapshot-records') as { readonly records: readonly 
 const everyType = Buffer.concat(records.map(({ hex }) => Buffer.from(hex, 'hex')));
 
 const { archive_gzip_base64: archive } = fixture('snapshot-archive') as { readonly archive_gzip_base64: string };
-/** The member `state.bin` of the archive: tar has its size in octal at 124, and rounds to blocks of 512 bytes. */
+/**
+ * Extracts `state.bin` from the archive. A tar header has the size in octal at offset 124, and blocks are 512 bytes.
+ */
 function stateOfArchive(): Buffer {
   const tar = gunzipSync(Buffer.from(archive, 'base64'));
   for (let at = 0; at < tar.length;) {
@@ -81,20 +83,20 @@ function stateOfArchive(): Buffer {
   throw new Error('the archive has no state.bin');
 }
 
-describe('a snapshot of the peer', () => {
+describe('a Consul snapshot', () => {
   test.each([
     ['with records of every type', everyType],
     ['of a cluster of three servers', stateOfArchive()],
-  ])('%s comes out as it went in', (_, snapshot) => {
+  ])('%s survives a round trip', (_, snapshot) => {
     expect(differences(snapshot, written(restored(snapshot)))).toEqual([]);
   });
 
-  test('may come in pieces of any size', () => {
+  test('can be restored from chunks of any size', () => {
     const whole = written(restored(everyType));
     for (const size of [1, 7, 4096]) expect(written(restored(everyType, size)).equals(whole)).toBe(true);
   });
 
-  test('answers as its rows say', () => {
+  test('serves queries from its restored rows', () => {
     const store = restored(everyType);
     expect(store.nodes().result.map(({ Node }) => Node)).toContain('s11');
     expect(store.connectNodes('web').result.map(({ ServiceKind }) => ServiceKind)).toContain('connect-proxy');
@@ -108,13 +110,13 @@ describe('a snapshot of the peer', () => {
   });
 
   test.each([
-    ['nothing at all', Buffer.alloc(0), /ends in the middle/],
-    ['the beginning of a record', everyType.subarray(0, 100), /ends in the middle/],
-    ['a type without its record', everyType.subarray(0, 13), /ends in the middle/],
-    ['records that are not known', Buffer.from('81a94c617374496e646578010a80', 'hex'), /records of type 10/],
-    ['text instead', Buffer.from('this is no snapshot at all'), /cannot restore the snapshot/],
-    ['gzip', Buffer.from(archive, 'base64'), /cannot restore the snapshot/],
-  ])('of %s is refused', (_, snapshot, text) => {
+    ['no data', Buffer.alloc(0), /ends in the middle/],
+    ['a truncated record', everyType.subarray(0, 100), /ends in the middle/],
+    ['a type byte without its record', everyType.subarray(0, 13), /ends in the middle/],
+    ['an unknown record type', Buffer.from('81a94c617374496e646578010a80', 'hex'), /records of type 10/],
+    ['plain text', Buffer.from('this is no snapshot at all'), /cannot restore the snapshot/],
+    ['gzip data', Buffer.from(archive, 'base64'), /cannot restore the snapshot/],
+  ])('that consists of %s is rejected', (_, snapshot, text) => {
     expect(() => restored(snapshot)).toThrow(SnapshotError);
     expect(() => restored(snapshot)).toThrow(text);
   });
@@ -142,7 +144,7 @@ describe('a restore', () => {
     return store;
   }
 
-  test('wakes everybody who watches, and replaces everything at once', async () => {
+  test('replaces the state atomically and notifies all watchers', async () => {
     const store = filled();
     const other = new StateStore();
     register(other, { Node: 'old' });
@@ -160,7 +162,7 @@ describe('a restore', () => {
     expect(written(other).equals(written(store))).toBe(true);
   });
 
-  test('rebuilds which check ends which session and what that one holds', async () => {
+  test('rebuilds the indexes of sessions by check and of locks by session', async () => {
     const other = new StateStore();
     await new ReplicatedState(other).restore(new ReplicatedState(filled()).snapshot());
     other.apply(100, {
@@ -177,7 +179,7 @@ describe('a restore', () => {
     expect(other.kvGet('held').result).toBeNull();
   });
 
-  test('tells who keeps time of sessions what became of them', async () => {
+  test('reports ended and created sessions to session listeners', async () => {
     const other = filled();
     const told: string[] = [];
     other.onSessionChange((change) => told.push(`${change.kind} ${change.session.ID}`));
@@ -185,7 +187,7 @@ describe('a restore', () => {
     expect(told).toEqual([`ended ${session}`, `created ${session}`]);
   });
 
-  test('that fails leaves the state as it was', async () => {
+  test('that fails leaves the state unchanged', async () => {
     const store = filled();
     const before = written(store);
     const half = new ReplicatedState(store);
@@ -193,7 +195,7 @@ describe('a restore', () => {
     expect(written(store).equals(before)).toBe(true);
   });
 
-  test('brings back chunks that wait for the rest of their command', async () => {
+  test('keeps the chunks of incomplete commands', async () => {
     const Value = Buffer.alloc(600_000, 7);
     const command = encodeCommand({
       type: 'KVS',
@@ -214,7 +216,7 @@ describe('a restore', () => {
     expect(store.kvGet('big').result?.[0]?.Value?.length).toBe(Value.length);
   });
 
-  test('holds as many services as there are', () => {
+  test('handles the index rows of 200,000 services', () => {
     const indexRows = Array.from({ length: 200_000 }, (_, at) => ({ Key: `service.s${at}`, Value: at + 1 }));
     const restore = new SnapshotRestore();
     for (const piece of writeSnapshot({ ...new StateStore().snapshot(), indexRows, highestRow: indexRows.length }))
@@ -222,8 +224,8 @@ describe('a restore', () => {
     expect(restore.finish().lastIndex).toBe(indexRows.length);
   });
 
-  test('takes little more memory than it is long', () => {
-    // What is taken beside the heap makes V8 look through all of it, for a second where the state is large.
+  test('uses buffers that are not much larger than their content', () => {
+    // Off-heap allocations trigger a full garbage collection, which takes a second with a large state.
     const indexRows = Array.from({ length: 20_000 }, (_, at) => ({ Key: `service.s${at}`, Value: at + 1 }));
     const [, ...pieces] = writeSnapshot({ ...new StateStore().snapshot(), indexRows, highestRow: indexRows.length });
     pieces.pop();
@@ -231,7 +233,7 @@ describe('a restore', () => {
     for (const { buffer, length } of pieces) expect(buffer.byteLength).toBeLessThan(length * 1.2);
   });
 
-  test('shows nothing of what came after the snapshot was begun', async () => {
+  test('excludes writes that happen after the snapshot has started', async () => {
     const store = filled();
     const before = written(store);
     const stream = new ReplicatedState(store).snapshot();
@@ -242,8 +244,8 @@ describe('a restore', () => {
   });
 });
 
-describe('entries of the log', () => {
-  test('that fail give their failure as a result', () => {
+describe('log entries', () => {
+  test('that fail return their error as the result', () => {
     const state = new ReplicatedState(new StateStore());
     const Data = encodeCommand({
       type: 'Session',
@@ -253,7 +255,7 @@ describe('entries of the log', () => {
     expect(result).toEqual(new CallError('Missing node registration'));
   });
 
-  test('that may be passed over do nothing', () => {
+  test('that are unknown and ignorable have no effect', () => {
     const state = new ReplicatedState(new StateStore());
     expect(state.apply({ Index: 5, Term: 1, Data: Buffer.from([0xc0, 0xc0]), Extensions: null })).toBeNull();
   });

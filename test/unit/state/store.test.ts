@@ -3,7 +3,7 @@ import { ReplicatedState, StateStore } from '../../../src/state/index.ts';
 
 const keyOf = (store: StateStore): string => store.kvGet('key').result?.[0]?.Key ?? '';
 
-test('tells of each change before it is made: of commands, failed ones too, and of another state', async () => {
+test('calls onChange before each command, including failed ones, and before a restore', async () => {
   const seen: string[] = [];
   const store: StateStore = new StateStore(() => seen.push(keyOf(store)));
   const pair = {

@@ -1,4 +1,4 @@
-// Every command that the real Consul logged is read and written back as the same bytes.
+// Decodes every command that Consul logged and checks that it is encoded as the same bytes again.
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -33,7 +33,7 @@ const recorded = ['log-entries', 'leader-catalog-writes']
   .filter((entry) => entry.log_type === commandEntry);
 
 describe('commands in the log', () => {
-  test('were recorded of nearly every type', () => {
+  test('are covered by recordings of nearly every type', () => {
     expect(new Set(recorded.map((entry) => entry.message_type)).size).toBeGreaterThan(20);
   });
 
@@ -42,34 +42,34 @@ describe('commands in the log', () => {
     expect(command).not.toBeNull();
     const again = encodeCommand(command!);
     if (hex(again) === data) return;
-    // Maps with the user's keys stand in an order left to chance; an empty value is nil once it has been read.
+    // Maps with user-defined keys have a random order, and an empty value is decoded as nil.
     expect(hex(again).slice(0, 2)).toBe(data!.slice(0, 2));
     const differences = [...differing(decodeMsgpack(unhex(data!).subarray(1)), decodeMsgpack(again.subarray(1)))];
     expect(differences.filter((path) => !path.endsWith('Value'))).toEqual([]);
   });
 
-  test('what is unknown and may be passed over does nothing', () => {
+  test('an unknown command with the ignorable bit is skipped', () => {
     expect(decodeCommand(unhex('ff80'))).toBeNull();
   });
 
   test.each([
     ['an unknown command', '7f80', /command 127 is not known here/],
     ['an enterprise command', '0a80', /command 10 is not known here/],
-    ['nothing', '', /it is empty/],
+    ['an empty entry', '', /it is empty/],
     [
       'a float for an index',
       '0581a9526561 70496e646578cb3ff0000000000000'.replaceAll(' ', ''),
       /Tombstone: .*ReapIndex/,
     ],
     ['bin for a string', '0181a44e6f6465c40161', /Deregister: .*Node/],
-    ['an unknown kind of entry', '16a4a3786162', /invalid config entry kind: xab/],
+    ['an unknown config entry kind', '16a4a3786162', /invalid config entry kind: xab/],
   ])('%s stops the server', (_, data, text) => {
     expect(() => decodeCommand(unhex(data))).toThrow(UnknownCommandError);
     expect(() => decodeCommand(unhex(data))).toThrow(text);
   });
 });
 
-describe('commands in chunks', () => {
+describe('chunked commands', () => {
   const { chunks, reassembled } = fixture('chunked-kv') as {
     readonly chunks: readonly {
       readonly extensions_hex: string;
@@ -88,7 +88,7 @@ describe('commands in chunks', () => {
   const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
   const term = 2;
 
-  test('are cut as the peer cuts them', () => {
+  test('are split exactly as in Consul', () => {
     const bytes = encodeCommand(set);
     expect([bytes.length, sha256(bytes)]).toEqual([reassembled.length, reassembled.sha256]);
     expect(
@@ -96,7 +96,7 @@ describe('commands in chunks', () => {
     ).toEqual(chunks.map((one) => [one.extensions_hex, one.data_length, one.data_sha256]));
   });
 
-  test('come together in any order', () => {
+  test('are reassembled from chunks in any order', () => {
     const parts = chunksOf(encodeCommand(set), operation);
     const assembler = new ChunkAssembler();
     const results = [2, 0, 1].map((i) => assembler.add(term, parts[i]!.data, parts[i]!.extensions!));
@@ -105,7 +105,7 @@ describe('commands in chunks', () => {
     expect(assembler.snapshot().size).toBe(0);
   });
 
-  test('of an earlier leader are forgotten', () => {
+  test('from an earlier term are discarded', () => {
     const parts = chunksOf(encodeCommand(set), operation);
     const assembler = new ChunkAssembler();
     for (const { data, extensions } of parts.slice(0, 2)) assembler.add(term, data, extensions!);
@@ -113,7 +113,7 @@ describe('commands in chunks', () => {
     expect([...assembler.snapshot().values()]).toHaveLength(1);
   });
 
-  test('wait in a snapshot', () => {
+  test('survive a snapshot while they are incomplete', () => {
     const parts = chunksOf(encodeCommand(set), operation);
     const before = new ChunkAssembler();
     for (const { data, extensions } of parts.slice(0, 2)) before.add(term, data, extensions!);
@@ -122,7 +122,7 @@ describe('commands in chunks', () => {
     expect(sha256(after.add(term, parts[2]!.data, parts[2]!.extensions!)!)).toBe(reassembled.sha256);
   });
 
-  test('small commands, and others than KV, stay whole', () => {
+  test('small commands and non-KV commands are not split', () => {
     expect(chunksOf(Buffer.alloc(524_288, 2), 1n)).toHaveLength(1);
     expect(chunksOf(Buffer.alloc(600_000, 8), 1n)).toEqual([{ data: Buffer.alloc(600_000, 8), extensions: null }]);
   });
@@ -130,9 +130,9 @@ describe('commands in chunks', () => {
   test.each([
     ['no count', '0801'],
     ['a sequence beyond the count', '080110031803'],
-    ['a number without an end', '08ffffffffffffffffffff'],
+    ['an unterminated varint', '08ffffffffffffffffffff'],
     ['a field of an unknown type', '0d00000000'],
-  ])('extensions with %s are refused', (_, extensions) => {
+  ])('extensions with %s are rejected', (_, extensions) => {
     expect(() => new ChunkAssembler().add(term, Buffer.from('x'), unhex(extensions))).toThrow(ChunkError);
   });
 });

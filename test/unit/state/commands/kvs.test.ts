@@ -37,7 +37,7 @@ describe('set', () => {
     expect(store.kvGet('k').result === before).toBe(!changes);
   });
 
-  test('stores an empty value as none', () => {
+  test('stores an empty value as null', () => {
     const store = new StateStore();
     kvs(store, 'set', { Key: 'k', Value: '' });
     expect(store.kvGet('k').result?.[0]?.Value).toBeNull();
@@ -74,7 +74,7 @@ test.each([
   expect(store.lastIndex).toBe(1);
 });
 
-test('unlock of what the session does not hold is false', () => {
+test('unlocking a key that the session does not hold returns false', () => {
   const Session = '00000000-0000-0000-0000-000000000000';
   expect(kvs(new StateStore(), 'unlock', { Key: 'k', Session })).toBe(false);
 });
@@ -111,7 +111,7 @@ describe('lists', () => {
   });
 });
 
-test('the index of a prefix sees deletions until they are reaped', () => {
+test('the index of a prefix reflects deletions until their tombstones are reaped', () => {
   const store = new StateStore();
   kvs(store, 'set', { Key: 'p/1' }); // 1
   kvs(store, 'set', { Key: 'p/2' }); // 2
@@ -128,7 +128,7 @@ test('the index of a prefix sees deletions until they are reaped', () => {
   expect(store.kvList('q').index).toBe(5);
 });
 
-test('a snapshot keeps the state of its moment', () => {
+test('a snapshot is not affected by later commands', () => {
   const store = new StateStore();
   kvs(store, 'set', { Key: 'k', Value: '1' });
   store.apply(2, { type: 'Register', request: { Datacenter: 'dc1', Node: 'N', Address: '192.0.2.1' } });

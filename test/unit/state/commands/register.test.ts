@@ -7,7 +7,7 @@ const idA = 'aaaaaaaa-0000-4000-8000-000000000001';
 const idB = 'bbbbbbbb-0000-4000-8000-000000000002';
 
 describe('node identity', () => {
-  test('a known id under another name renames: services and checks go, the creation index stays', () => {
+  test('a known ID with a new name renames the node, drops its services and checks, and keeps its CreateIndex', () => {
     const store = new StateStore();
     const created = register(store, { Node: 'old', ID: idA, Service: service({ Service: 'web' }) });
     const renamed = register(store, { Node: 'new', ID: idA });
@@ -42,7 +42,7 @@ describe('node identity', () => {
     }
   });
 
-  test('a rename may not take the name of an alive node', () => {
+  test('a rename cannot take the name of a live node', () => {
     const store = new StateStore();
     register(store, { Node: 'a', ID: idA });
     register(store, { Node: 'b', ID: idB, Check: check({ Node: 'b', CheckID: serfHealthCheckId }) });
@@ -50,7 +50,7 @@ describe('node identity', () => {
     expect(store.node('a')?.ID).toBe(idA);
   });
 
-  test('a row without id is given one, and a registration without id clears it', () => {
+  test('a node without an ID can be assigned one, and a registration without an ID clears it', () => {
     const store = new StateStore();
     register(store, { Node: 'N', Check: check({ Node: 'N', CheckID: serfHealthCheckId }) });
     register(store, { Node: 'N', ID: idA });
@@ -60,7 +60,7 @@ describe('node identity', () => {
     expect(store.nodeServices(idA).result).toBeNull();
   });
 
-  test('is looked up by name without regard to case, and by a unique beginning of the id', () => {
+  test('is looked up by case-insensitive name or by a unique ID prefix', () => {
     const store = new StateStore();
     register(store, { Node: 'Forms-1', ID: idA, Service: service({ Service: 'FS' }) });
     for (const form of ['forms-1', 'FORMS-1', idA, 'aaaaaaaa', 'AA']) {
@@ -72,7 +72,7 @@ describe('node identity', () => {
     expect(store.nodeServices(idA).result?.node.Node).toBe('Forms-1');
   });
 
-  test('lists its services by id as written, of one moment', () => {
+  test('returns a point-in-time map of services by ID in its original case', () => {
     const store = new StateStore();
     const ids = (map: Iterable<readonly [string, unknown]>): string[] => [...map].map(([id]) => id);
     for (const ID of ['b', 'a', 'C', 'd']) register(store, { Node: 'N', Service: service({ Service: 's', ID }) });
@@ -86,7 +86,7 @@ describe('node identity', () => {
     expect(ids(before)).toEqual(['C', 'a', 'b', 'd']);
   });
 
-  test('finds gateways without a look at other services', () => {
+  test('keeps the gateway list unchanged when other services change', () => {
     const store = new StateStore();
     const gateways = () => store.healthOfKind('mesh-gateway').result;
     expect(gateways()).toEqual([]);
@@ -100,7 +100,7 @@ describe('node identity', () => {
     expect(gateways()).toEqual([]);
   });
 
-  test('is left alone by SkipNodeUpdate, but an absent node is created', () => {
+  test('is not updated with SkipNodeUpdate, but a missing node is created', () => {
     const store = new StateStore();
     const created = register(store, { Node: 'N', Address: '192.0.2.7', SkipNodeUpdate: true });
     register(store, { Node: 'N', Address: '192.0.2.8', ID: idA, SkipNodeUpdate: true });
@@ -108,21 +108,21 @@ describe('node identity', () => {
   });
 });
 
-describe('what counts as a change', () => {
+describe('change detection', () => {
   const base = { Service: 'web', Meta: { a: '1' }, Tags: ['x', 'y'] };
   test.each<readonly [string, Partial<Parameters<typeof service>[0]>, boolean]>([
-    ['the same', {}, false],
+    ['no difference', {}, false],
     ['order of tags', { Tags: ['y', 'x'] }, true],
     ['no tags instead of some', { Tags: null }, true],
     ['another metadata key with an empty value', { Meta: { a: '1', b: '' } }, true],
     ['weights that equal the default', { Weights: { Passing: 1, Warning: 1 } }, false],
     ['invalid weights, replaced by the default', { Weights: { Passing: 0, Warning: 1 } }, false],
     ['other weights', { Weights: { Passing: 2, Warning: 1 } }, true],
-    ['a zero given where nothing was given', { Connect: { Native: false } }, false],
+    ['an explicit zero value instead of an omitted field', { Connect: { Native: false } }, false],
     ['Connect', { Connect: { Native: true } }, true],
     ['an empty mode of the mesh gateway', { Proxy: { MeshGateway: { Mode: '' }, Expose: {} } }, false],
     ['an empty list of upstreams', { Proxy: { MeshGateway: {}, Expose: {}, Upstreams: [] } }, true],
-    ['what only the agent is told', { LocallyRegisteredAsSidecar: true }, false],
+    ['a field that only the agent uses', { LocallyRegisteredAsSidecar: true }, false],
   ])('of a service: %s', (_, given, changes) => {
     const store = new StateStore();
     const first = register(store, { Node: 'N', Service: service(base) });
@@ -159,13 +159,13 @@ describe('what counts as a change', () => {
     const second = register(store, { Node: 'N', Check: check({ Node: 'N', CheckID: 'c', ...given }) });
     const answer = store.nodeChecks('N');
     expect(answer.result[0]?.ModifyIndex).toBe(changes ? second : first);
-    // The table's index moves even for an identical check.
+    // The table's index rises even for an identical check.
     expect(answer.index).toBe(second);
   });
 });
 
 describe('a check', () => {
-  test('takes name and tags of its service and is critical unless told otherwise', () => {
+  test('takes the name and tags of its service and defaults to critical', () => {
     const store = new StateStore();
     register(store, {
       Node: 'N',
@@ -177,7 +177,7 @@ describe('a check', () => {
     ]);
   });
 
-  test('that is wrong takes the whole registration back', () => {
+  test('that is invalid rolls back the whole registration', () => {
     const store = new StateStore();
     const before = register(store, { Node: 'N', Service: service({ Service: 'web' }) });
     const health = store.serviceHealth('web').result;
@@ -199,7 +199,7 @@ describe('a check', () => {
   });
 });
 
-test('answers and rows stay the same objects until they change', () => {
+test('results and rows keep their identity until they change', () => {
   const store = new StateStore();
   for (const node of ['a', 'b']) {
     register(store, { Node: node, Service: service({ Service: 'web' }) });
@@ -236,7 +236,7 @@ test('a Connect query lists proxies and native instances, and is woken by new on
   });
 });
 
-test('instances are found by the address they answer at, their own or their node’s', () => {
+test('instances are found by their own address, or else by their node’s', () => {
   const store = new StateStore();
   register(store, { Node: 'N', Service: service({ Service: 'plain' }) });
   register(store, { Node: 'N', Service: service({ Service: 'own', Address: '198.51.100.1' }) });

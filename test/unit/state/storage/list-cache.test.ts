@@ -1,4 +1,4 @@
-/** A list is what its map holds, however it was made; the same object until something changes. */
+/** A cached list must equal its map however it was built, and must keep its identity until something changes. */
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Listing, longMin } from '../../../../src/state/storage/list-cache.ts';
@@ -33,8 +33,8 @@ function listed(count: number) {
 
 const changes = fc.array(fc.tuple(fc.nat(3 * longMin), fc.option(fc.nat(9))), { maxLength: 20 });
 
-describe.each([10, longMin, 2 * longMin])('of %i', (count) => {
-  test('it follows its map', () => {
+describe.each([10, longMin, 2 * longMin])('a list of %i rows', (count) => {
+  test('matches its map', () => {
     fc.assert(
       fc.property(fc.array(changes, { maxLength: 5 }), (rounds) => {
         const { map, listing, put } = listed(count);
@@ -50,7 +50,7 @@ describe.each([10, longMin, 2 * longMin])('of %i', (count) => {
   });
 });
 
-test('of a long list a change costs the row it is about', () => {
+test('one change to a long list rebuilds only that row', () => {
   const { listing, put, made } = listed(2 * longMin);
   const { rows } = listing;
   const before = made();
@@ -59,7 +59,7 @@ test('of a long list a change costs the row it is about', () => {
   expect(made()).toBe(before + 1);
 });
 
-test('few changes of a long list are made before it is read, in a step of their own', () => {
+test('a few changes to a long list are applied in a separate step before the read', () => {
   const { map, listing, put, made } = listed(longMin);
   expect(listing.rows).toHaveLength(longMin);
   put(7, 1);
@@ -70,7 +70,7 @@ test('few changes of a long list are made before it is read, in a step of their 
   expect(steps.length).toBeGreaterThan(1);
 });
 
-test('many changes of a long list are made in steps, too, for all who wait for it together', () => {
+test('many changes to a long list are merged in steps that all waiting readers share', () => {
   const { map, listing, put, made } = listed(4 * longMin);
   const { rows } = listing;
   for (let at = 0; at < longMin / 2; at++) put(3 * at, 1);
@@ -87,7 +87,7 @@ test('many changes of a long list are made in steps, too, for all who wait for i
   expect(listing.rows).not.toBe(rows);
 });
 
-test('what long rows consist of is made before them', () => {
+test('the contents of large rows are built in steps before the rows', () => {
   const parts = new OrderedMap<readonly Row[]>();
   let made = 0;
   const listing = new Listing<readonly Row[], { readonly key: string }>(parts, {
@@ -112,7 +112,7 @@ test('what long rows consist of is made before them', () => {
     for (const _ of listing.making()!);
     expect(listing.rows).toHaveLength(many);
     expect(made).toBe(many * longMin);
-    // Of a short list all is looked at again, of a long one what has changed.
+    // A short list revisits all rows, and a long list only the changed ones.
     made = 0;
     put(1);
     for (const _ of listing.making()!);
@@ -121,7 +121,7 @@ test('what long rows consist of is made before them', () => {
   }
 });
 
-test('one that is made in steps has what changed between them', () => {
+test('a list that is built in steps includes the changes made between the steps', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(2 * longMin), changes), { maxLength: 5 }), fc.boolean(), (rounds, isRead) => {
       const { map, listing, put } = listed(2 * longMin);
@@ -129,7 +129,7 @@ test('one that is made in steps has what changed between them', () => {
       let step = 0;
       for (const _ of listing.making()!) {
         for (const [key, value] of at.get(step) ?? []) put(key, value);
-        // Others need not wait.
+        // A synchronous read does not wait for the build.
         if (isRead && step === longMin) expect(listing.rows).toEqual(map.values());
         step++;
       }

@@ -11,7 +11,7 @@ function set(store: StateStore, Key: string): void {
   store.apply(store.lastIndex + 1, { type: 'KVS', request });
 }
 
-test('a watch is called once, after the command, however much it touched', () => {
+test('a watch fires once after the command, however many of its keys were touched', () => {
   const store = new StateStore();
   const seen: number[] = [];
   store.watch([watchKeys.nodes, watchKeys.services, watchKeys.service('web')], () => seen.push(store.nodes().index));
@@ -21,7 +21,7 @@ test('a watch is called once, after the command, however much it touched', () =>
   expect(store.watchedKeys).toBe(0);
 });
 
-test('a cancelled watch is not called and leaves nothing behind', () => {
+test('a cancelled watch does not fire and is removed', () => {
   const store = new StateStore();
   let called = false;
   const cancel = store.watch([watchKeys.nodes, watchKeys.kvPrefix('a/')], () => (called = true));
@@ -32,7 +32,7 @@ test('a cancelled watch is not called and leaves nothing behind', () => {
   expect([called, store.watchedKeys]).toEqual([false, 0]);
 });
 
-test('a callback may watch again, and waits for the next command', () => {
+test('a callback can watch again, and then fires on the next command', () => {
   const store = new StateStore();
   let calls = 0;
   const again = (): void => {
@@ -46,7 +46,7 @@ test('a callback may watch again, and waits for the next command', () => {
   expect(calls).toBe(2);
 });
 
-describe('a KV write wakes its key and every prefix above it, nothing else', () => {
+describe('a KV write notifies only the watchers of its key and its prefixes', () => {
   test.each([
     [watchKeys.kv('a/b'), true],
     [watchKeys.kvPrefix('a/b'), true],
@@ -65,7 +65,7 @@ describe('a KV write wakes its key and every prefix above it, nothing else', () 
   });
 });
 
-test('ten thousand watchers of one service are all woken by it and none by another', () => {
+test('10,000 watchers of one service are notified by its change and not by another service', () => {
   const store = new StateStore();
   let woken = 0;
   for (let i = 0; i < 10_000; i++) store.watch([watchKeys.service('web')], () => woken++);

@@ -1,4 +1,4 @@
-// What is stored of a token is what was given, in few objects.
+// Stored tokens must keep all their data and use few objects.
 import { expect, test } from 'vitest';
 import { decodeShape, encodeShape } from '../../../../src/codec/index.ts';
 import { type ACLLink, type ACLToken, emptyToken } from '../../../../src/model/index.ts';
@@ -30,7 +30,7 @@ test('every field is kept', () => {
     CreateIndex: 2,
     ModifyIndex: 3,
   };
-  // Read back, it has every field that the wire knows.
+  // A decoded token has every field of the wire format.
   for (const token of [full, emptyToken]) {
     const read = decodeShape(aclToken, encodeShape(aclToken, token));
     expect(read).toStrictEqual(token);
@@ -44,7 +44,7 @@ test('only equal links are shared', () => {
   expect(all.map((Policies) => compact.of({ ...emptyToken, Policies }).Policies)).toEqual(all);
 });
 
-test('tokens of one policy have one list of links, and no other object of their own', () => {
+test('tokens with the same policy share one link list and have no other nested objects', () => {
   const random = new SeededRandom(1);
   const policy = random.uuid();
   const Tokens = [1, 2].map(() => ({

@@ -30,7 +30,7 @@ const chain = (service: string, more: object = {}) =>
   });
 
 describe('writing', () => {
-  test('the same again still moves the index', () => {
+  test('an unchanged entry still raises the index', () => {
     put(defaults('web', 'http'), defaults('web', 'http'));
     expect(store.configEntries.get('service-defaults', 'WEB')).toMatchObject({
       index: 2,
@@ -48,20 +48,20 @@ describe('writing', () => {
     expect(apply('upsert-cas', { ...defaults('web', 'http'), ModifyIndex })).toBe(written);
   });
 
-  test('deleting what is not there succeeds and moves nothing', () => {
+  test('deleting a missing entry succeeds and keeps the index', () => {
     put(defaults('web', 'http'));
     expect(apply('delete', defaults('x', ''))).toBeNull();
     expect(store.configEntries.index()).toBe(1);
   });
 
-  test('lists are by kind, or of all kinds', () => {
+  test('entries are listed for one kind or for all kinds', () => {
     put(defaults('b', 'http'), resolver('a', {}), defaults('a', 'http'));
     const names = (kind: string) => store.configEntries.list(kind).result.map(({ Kind, Name }) => `${Kind}/${Name}`);
     expect(names('service-defaults')).toEqual(['service-defaults/a', 'service-defaults/b']);
     expect(names('')).toHaveLength(3);
   });
 
-  test('watchers of one entry sleep through changes of others', () => {
+  test('watchers of one entry are not notified of changes to other entries', () => {
     put(defaults('web', 'http'));
     const watch: string[] = [];
     store.configEntries.get('service-defaults', 'web', watch);
@@ -74,7 +74,7 @@ describe('writing', () => {
   });
 });
 
-describe('refused, and nothing changes', () => {
+describe('writes that are rejected without changing anything', () => {
   test.each<[string, readonly Entry[], Entry, string]>([
     [
       'a splitter over tcp',
@@ -95,25 +95,25 @@ describe('refused, and nothing changes', () => {
       'service "web" does not have a subset named "v9"',
     ],
     [
-      'redirects in a circle',
+      'a cycle of redirects',
       [resolver('a', { Redirect: { Service: 'b' } })],
       resolver('b', { Redirect: { Service: 'a' } }),
       'detected circular resolver redirect: [b.default.dc1 -> a.default.dc1 -> b.default.dc1]',
     ],
     [
-      'splits in a circle',
+      'a cycle of splitters',
       [defaults('a', 'http'), defaults('b', 'http'), splitter('a', { Weight: 100, Service: 'b' })],
       splitter('b', { Weight: 100, Service: 'a' }),
       'detected circular reference: [splitter:b.default -> splitter:a.default -> splitter:b.default]',
     ],
     [
-      'subsets of a service outside',
+      'subsets of an external service',
       [defaults('web', 'tcp', { ExternalSNI: 's' })],
       resolver('web', { Subsets: { v1: {} } }),
       'service "web" has an external SNI set; cannot define subsets for external services',
     ],
     [
-      'a listener with another protocol than its service',
+      'a listener whose protocol differs from its service',
       [],
       {
         Kind: 'ingress-gateway',
@@ -123,7 +123,7 @@ describe('refused, and nothing changes', () => {
       'service "web" has protocol "tcp", which does not match defined listener protocol "http"',
     ],
     [
-      'two gateways of one name',
+      'two gateways with the same name',
       [{ Kind: 'terminating-gateway', Name: 'gw' }],
       { Kind: 'ingress-gateway', Name: 'gw' },
       'cannot create a "ingress-gateway" config entry with name "gw", ' +
@@ -175,7 +175,7 @@ describe('a compiled chain', () => {
     });
   });
 
-  test('has splits of splits flattened, and nothing that is not used', () => {
+  test('flattens nested splitters and omits unused nodes', () => {
     put(defaults('a', 'http'), defaults('b', 'http'), defaults('c', 'http'));
     put(splitter('b', { Weight: 50 }, { Weight: 50, Service: 'c' }));
     put(splitter('a', { Weight: 50 }, { Weight: 50, Service: 'b' }));
@@ -197,12 +197,12 @@ describe('a compiled chain', () => {
     expect(Targets['v1.b.default.dc2']).toMatchObject({ ServiceSubset: 'v1', Subset: { Filter: 'f' } });
   });
 
-  test('takes the protocol of everybody where a service has none of its own', () => {
+  test('uses the protocol from proxy-defaults if the service has none', () => {
     put({ Kind: 'proxy-defaults', Name: 'global', Config: { protocol: 'HTTP' } });
     expect(chain('web').chain.Protocol).toBe('http');
   });
 
-  test('reaches targets elsewhere by the gateway mode of service, everybody, or request', () => {
+  test('takes the mesh gateway mode from the request, the service or proxy-defaults, in that order', () => {
     put(resolver('web', { Redirect: { Datacenter: 'dc2' } }));
     const mode = (more: object = {}) => chain('web', more).chain.Targets['web.default.dc2']?.MeshGateway.Mode;
     expect(mode()).toBeUndefined();
@@ -213,7 +213,7 @@ describe('a compiled chain', () => {
     expect(mode({ overrideMeshGateway: { Mode: 'none' } })).toBe('none');
   });
 
-  test('says which overrides made a difference', () => {
+  test('reports which overrides changed the chain', () => {
     expect(chain('web', { overrideConnectTimeout: 5e9, overrideProtocol: 'http' }).customized).toEqual({
       protocol: true,
       meshGateway: false,

@@ -1,4 +1,4 @@
-// Where nodes stand: which reports are kept, how far it is from one to another, what goes with a node.
+// Tests network coordinates: which updates are stored, how distances are computed, and deletion with the node.
 import * as fc from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
 import {
@@ -23,7 +23,7 @@ describe('coordinateDistance', () => {
     [at(0), at(3), 3],
     [at(1, { Height: 0.1 }), at(1, { Height: 0.2 }), 0.3],
     [at(0, { Adjustment: -0.5 }), at(3, { Adjustment: 1 }), 3.5],
-    // An adjustment that would lead below zero does not count.
+    // Adjustments are ignored if they would make the distance negative.
     [at(0, { Adjustment: -2 }), at(1, { Adjustment: -2 }), 1],
     [{ ...at(0), Vec: [0, 3, 0, 0, 0, 0, 0, 0] }, { ...at(0), Vec: [0, 0, 0, 0, 0, 0, 0, 4] }, 5],
   ])('from %j to %j: %d', (a, b, expected) => {
@@ -38,10 +38,11 @@ describe('coordinateDistance', () => {
     Height: fc.double({ min: 0, max: 1, noNaN: true }),
   });
 
-  test('is the same both ways and never below zero', () => {
+  test('is symmetric and never negative', () => {
     fc.assert(
       fc.property(coordinate, coordinate, (a, b) => {
-        // Where adjustments take away all but a rounding error, the order of the sum decides whether they count.
+        // If the adjustments cancel the distance up to a rounding error, the order of the sum decides whether they
+        // apply.
         const bare = coordinateDistance({ ...a, Adjustment: 0 }, { ...b, Adjustment: 0 });
         fc.pre(Math.abs(bare + a.Adjustment + b.Adjustment) > 1e-9);
         expect(coordinateDistance(a, b)).toBeCloseTo(coordinateDistance(b, a), 12);
@@ -62,12 +63,12 @@ describe('a batch', () => {
     for (const Node of ['a', 'b']) register(store, { Node });
   });
 
-  test('passes over unknown nodes and what is no point, and moves the index all the same', () => {
-    apply([entry('nobody', at(1)), entry('a', at(Number.NaN)), entry('b', { ...at(1), Height: Infinity })]);
+  test('skips unknown nodes and non-finite coordinates, but still raises the index', () => {
+    apply([entry('unknown', at(1)), entry('a', at(Number.NaN)), entry('b', { ...at(1), Height: Infinity })]);
     expect(store.coordinates.list()).toEqual({ index: store.lastIndex, result: [] });
   });
 
-  test('replaces, in any letter case, and wakes the watchers of its nodes only', () => {
+  test('replaces coordinates case-insensitively and notifies only the watchers of its nodes', () => {
     apply([entry('b', at(1)), entry('a', unmeasuredCoordinate)]);
     const woken: string[] = [];
     for (const node of ['A', 'b']) {
@@ -81,7 +82,7 @@ describe('a batch', () => {
     expect(store.coordinates.get('a')).toEqual(at(2));
   });
 
-  test('goes with its node', () => {
+  test('loses a coordinate when its node is deregistered', () => {
     apply([entry('a', at(1)), entry('b', at(2))]);
     store.apply(store.lastIndex + 1, { type: 'Deregister', request: { Datacenter: 'dc1', Node: 'a' } });
     expect(store.coordinates.list()).toEqual({ index: store.lastIndex, result: [entry('b', at(2))] });

@@ -1,4 +1,4 @@
-// Intentions are kept in their order and by their ends, so that neither a write nor a list goes through all of them.
+// Intentions are indexed by precedence and by source and destination, so writes and lists need no scan or sort.
 import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { type Intention, intentionPrecedence, type IntentionRequest } from '../../../../src/model/index.ts';
@@ -17,14 +17,17 @@ function remove(number: number): IntentionRequest {
   return { Datacenter: 'dc1', Op: 'delete', Intention: { ID: idOf(number) } };
 }
 
-/** @returns whether they were applied: all or none. */
+/**
+ * Applies the requests in one transaction.
+ * @returns true if it succeeded.
+ */
 function apply(store: StateStore, requests: readonly IntentionRequest[]): boolean {
   const Ops = requests.map((Intention) => ({ Intention }));
   const { Errors } = store.apply(store.lastIndex + 1, { type: 'Txn', request: { Datacenter: 'dc1', Ops } });
   return (Errors?.length ?? 0) === 0;
 }
 
-test('whatever is written, refused or taken back, the list is that of sorting all', () => {
+test('the list stays sorted through writes, rejections and rollbacks', () => {
   const name = fc.constantFrom('*', 'a', 'A', 'a-b', 'ab', 'b');
   const number = fc.nat(7);
   const request = fc.oneof(
@@ -61,7 +64,7 @@ test('whatever is written, refused or taken back, the list is that of sorting al
   );
 });
 
-test('writing one makes no list of the others', () => {
+test('a write does not list the other intentions', () => {
   const store = new StateStore();
   const lists = vi.spyOn(OrderedMap.prototype, 'values');
   for (let number = 0; number < 100; number++) apply(store, [write(number, 'web', `service-${number}`)]);

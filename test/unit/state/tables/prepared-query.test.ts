@@ -1,4 +1,4 @@
-// Stored queries: which one a name finds, what a template becomes, what may not be stored, what ends one.
+// Tests prepared queries: lookup by name, template rendering, validation and deletion.
 import * as fc from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { CallError, namePrefixMatch, type PreparedQuery } from '../../../../src/model/index.ts';
@@ -55,8 +55,8 @@ beforeEach(() => {
   register(store, { Node: 'n' });
 });
 
-describe('a name finds', () => {
-  test('its own query before every template, in any letter case', () => {
+describe('a lookup finds', () => {
+  test('an exact case-insensitive name before any template', () => {
     set(template({ ID: one, Name: 'geo-', Service: { Service: 'by-prefix' } }));
     set(query({ ID: two, Name: 'Geo-DB', Service: { Service: 'exact' } }));
     expect(resolved('geo-db')).toBe('exact');
@@ -64,7 +64,7 @@ describe('a name finds', () => {
     expect(resolved('other')).toBeUndefined();
   });
 
-  test('a query by its id, but no template', () => {
+  test('a query by its ID, but not a template', () => {
     set(query({ ID: one, Name: 'a' }));
     set(template({ ID: two, Name: 'b' }));
     expect(resolved(one)).toBe('web');
@@ -93,7 +93,7 @@ describe('a name finds', () => {
 });
 
 describe('a template', () => {
-  test('is filled in everywhere but in names of metadata', () => {
+  test('is rendered in all strings except metadata keys', () => {
     set(
       template({
         Name: 'geo-',
@@ -134,7 +134,7 @@ describe('a template', () => {
       "Bad format '${' in Service.Tags[1]: parse error at 1:3: expected an expression",
     ],
     [{ Service: { Near: '${nope}' } }, "Bad evaluation for '${nope}' in Service.Near: unknown variable accessed: nope"],
-  ])('%j is refused: %s', (given, problem) => {
+  ])('%j is rejected: %s', (given, problem) => {
     expect(() => set(template({ Name: 'x', ...given }))).toThrow(
       new CallError(`failed compiling template: ${problem}`),
     );
@@ -144,24 +144,32 @@ describe('a template', () => {
 
 test.each<readonly [string, PreparedQuery, string]>([
   ['a name that is taken', query({ ID: two, Name: 'TAKEN' }), "name 'TAKEN' aliases an existing query name"],
-  ['the id of another query', query({ ID: two, Name: one }), `name '${one}' aliases an existing query ID`],
+  [
+    'a name that is the ID of another query',
+    query({ ID: two, Name: one }),
+    `name '${one}' aliases an existing query ID`,
+  ],
   ['an unknown session', query({ ID: two, Name: 'x', Session: two }), `invalid session "${two}"`],
-  ['no id', query({ ID: '' }), 'Missing Query ID'],
-  ['half an id', query({ ID: 'x' }), 'failed prepared query lookup: index error: UUID must be 36 characters'],
+  ['no ID', query({ ID: '' }), 'Missing Query ID'],
+  [
+    'an ID that is not a UUID',
+    query({ ID: 'x' }),
+    'failed prepared query lookup: index error: UUID must be 36 characters',
+  ],
 ])('%s cannot be stored', (_, wanted, problem) => {
   set(query({ ID: one, Name: 'taken' }));
   expect(() => set(wanted)).toThrow(new CallError(problem));
   expect(store.queries.list().result).toMatchObject([{ ID: one }]);
 });
 
-test('there is one template for all names', () => {
+test('only one template can have an empty name', () => {
   set(template({ ID: one }));
   expect(() => set(template({ ID: two }))).toThrow('a query template with an empty name already exists');
   set(template({ ID: one, Service: { Service: 'changed' } }));
   expect(resolved('anything')).toBe('changed');
 });
 
-test('an update keeps the index of creation and frees the old name', () => {
+test('an update keeps the CreateIndex and frees the old name', () => {
   set(query({ ID: one, Name: 'old' }));
   const created = store.lastIndex;
   apply({ type: 'PreparedQuery', request: { ...dc, Op: 'update', Query: query({ ID: one, Name: 'new' }) } });
@@ -173,7 +181,7 @@ test('an update keeps the index of creation and frees the old name', () => {
   expect(resolved('new')).toBe('web');
 });
 
-describe('a query goes', () => {
+describe('a query is removed', () => {
   const watched = (): { readonly woken: () => boolean } => {
     const keys: string[] = [];
     store.queries.get(one, keys);
@@ -182,7 +190,7 @@ describe('a query goes', () => {
     return { woken: () => woken };
   };
 
-  test('when it is deleted, and wakes its watchers', () => {
+  test('when it is deleted, and its watchers are notified', () => {
     set(query({ Name: 'a' }));
     const { woken } = watched();
     set(query({ ID: two, Name: 'b' }));
@@ -192,7 +200,7 @@ describe('a query goes', () => {
     expect(store.queries.get(one)).toEqual({ index: store.lastIndex, result: undefined });
   });
 
-  test('with its session, and only with that', () => {
+  test('when its own session ends, but not when another one does', () => {
     for (const ID of [one, two]) {
       apply({ type: 'Session', request: { ...dc, Op: 'create', Session: { ID, Node: 'n' } } });
     }
