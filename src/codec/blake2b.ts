@@ -1,6 +1,6 @@
 /**
- * The content hash of ACL objects and intentions. Node's OpenSSL knows only BLAKE2b with 64 bytes of result, which is
- * another function and not a longer result of the same.
+ * The content hash of ACL objects and intentions. Node's OpenSSL only provides BLAKE2b-512, and BLAKE2b-256 is a
+ * different function, not a truncation of it.
  */
 import { blake2b } from '@noble/hashes/blake2.js';
 

@@ -1,10 +1,9 @@
 /**
- * LZW as Go's compress/lzw writes it with least significant bit first and 8-bit literals; memberlist squeezes its
- * messages with it. Both sides grow the same dictionary of seen strings, and a code stands for a string. Here a string
- * is not copied into the dictionary: it always is a piece of what was written before, so an entry is an offset and a
- * length.
+ * Implements LZW like Go's compress/lzw, with LSB bit order and 8-bit literals. memberlist compresses its messages with
+ * it. The encoder and the decoder build the same dictionary of strings, and each code refers to one string. Every such
+ * string occurs in earlier output, so the decoder stores an offset and a length instead of a copy.
  *
- * No library: those on npm compress text to text, none packs codes into bits as Go does.
+ * The npm libraries compress text to text, and none packs codes into bits as Go does.
  */
 
 const clearCode = 256;
@@ -12,17 +11,17 @@ const endCode = 257;
 const firstWidth = 9;
 const lastWidth = 12;
 const tableSize = 1 << lastWidth;
-/** At this code the encoder starts again with an empty table: one below the table's end. */
+/** The encoder resets its table when it reaches this code. */
 const lastEncoderCode = tableSize - 1;
 
-/** Slots of the encoder's hash table: four times its entries, so that chains stay short. */
+/** The encoder's hash table has four slots per entry, so that probe sequences stay short. */
 const hashSize = tableSize * 4;
 const hashMask = hashSize - 1;
 
-/** Output room to begin with, per input byte. */
+/** The initial size of the output buffer, per input byte. */
 const expansionGuess = 4;
 
-/** The bytes are no LZW stream, or expand beyond the limit. */
+/** The input is not a valid LZW stream, or it expands beyond the limit. */
 export class LzwError extends Error {
   constructor(message: string) {
     super(message);
@@ -31,8 +30,8 @@ export class LzwError extends Error {
 }
 
 /**
- * Expands a stream; bytes after its end code are ignored.
- * @param limit most bytes to return.
+ * Decompresses a stream. Bytes after the end code are ignored.
+ * @param limit the maximum output size in bytes.
  * @throws LzwError
  */
 export function decodeLzw(input: Uint8Array, limit: number): Uint8Array {
@@ -65,7 +64,7 @@ export function decodeLzw(input: Uint8Array, limit: number): Uint8Array {
     }
     if (code === endCode) return output.subarray(0, written);
     if (code > high) throw new LzwError(`lzw: code ${code} before its entry`);
-    // The previous expansion and the first byte of this one are neighbours in the output: together the new entry.
+    // The new entry is the previous expansion plus the first byte of this one, which are adjacent in the output.
     if (lastOffset >= 0) {
       offsets[high] = lastOffset;
       lengths[high] = lastLength + 1;
@@ -79,7 +78,7 @@ export function decodeLzw(input: Uint8Array, limit: number): Uint8Array {
     }
     if (code < clearCode) output[written] = code;
     else {
-      // Forward, byte by byte: when the code is the entry just made, source and target overlap.
+      // Copy forward byte by byte, because source and target overlap if the code refers to the newest entry.
       const from = offsets[code]!;
       for (let i = 0; i < length; i++) output[written + i] = output[from + i]!;
     }
@@ -90,18 +89,18 @@ export function decodeLzw(input: Uint8Array, limit: number): Uint8Array {
     if (high < 1 << width) continue;
     if (width < lastWidth) width++;
     else {
-      // Full: what follows until a clear code uses the table as it is.
+      // The table is full and stays unchanged until the next clear code.
       lastOffset = -1;
       high--;
     }
   }
 }
 
-/** Compresses; without the leading clear code, as consul 1.8 does (decoders begin as if they had seen one). */
+/** Compresses `input`. Like Consul 1.8, it omits the leading clear code by default; decoders start in that state. */
 export function encodeLzw(input: Uint8Array, options: { readonly leadingClear?: boolean } = {}): Uint8Array {
-  // Worst case: 12 bits for each byte, a clear code in each table, the end.
+  // The worst case is 12 bits per byte, plus one clear code per table and the end code.
   const output = new Uint8Array(Math.ceil(((input.length + Math.ceil(input.length / 3_000) + 4) * lastWidth) / 8));
-  /** (code, byte) << 12 | code of the entry; 0 is an empty slot, because no entry has code 0. */
+  /** Each slot holds `(code, byte) << 12 | entry code`. 0 marks an empty slot, because no entry has code 0. */
   const table = new Uint32Array(hashSize);
   let written = 0;
   let bits = 0;
@@ -117,7 +116,7 @@ export function encodeLzw(input: Uint8Array, options: { readonly leadingClear?: 
       bitCount -= 8;
     }
   };
-  /** Counts an emitted code; false when the table was emptied. */
+  /** Advances to the next code after one was emitted. Returns false if the table was reset. */
   const advance = (): boolean => {
     high++;
     if (high === 1 << width && width < lastWidth) width++;

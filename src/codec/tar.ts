@@ -1,13 +1,14 @@
 /**
- * Tar archives, the plain form of POSIX.1-1988 (ustar): every file is a block of 512 bytes that names it, its bytes, and
- * blanks up to the next block; two empty blocks end the archive. Snapshots and debug archives are such files, so only
- * regular files with short names are known here. Reading takes pieces of any size and keeps one block at most.
+ * Reads and writes tar archives in the POSIX.1-1988 (ustar) format. Each file is a 512-byte header followed by its
+ * content, padded to a whole block. Two empty blocks end the archive. Only regular files with short names are
+ * supported, which is enough for snapshots and debug archives. The reader accepts chunks of any size and buffers at
+ * most one block.
  *
- * No library: `tar-stream` and `modern-tar` are built on streams, which the simulator cannot drive.
+ * `tar-stream` and `modern-tar` are built on streams, which the simulator cannot drive.
  */
 
 const blockBytes = 512;
-/** Where the fields of a header are: offset, length. */
+/** The offset and length of each header field. */
 const fields = {
   name: [0, 100],
   mode: [100, 8],
@@ -32,13 +33,13 @@ export class TarError extends Error {
 export interface TarFile {
   readonly name: string;
   readonly content: Uint8Array;
-  /** Permissions; default owner only. */
+  /** The file permissions. The default is 0o600. */
   readonly mode?: number;
   /** Seconds since 1970. */
   readonly mtime: number;
 }
 
-/** The archive of these files. @throws TarError for a name of more than 100 bytes. */
+/** Builds an archive of `files`. @throws TarError if a name is longer than 100 bytes. */
 export function writeTar(files: readonly TarFile[]): Buffer {
   const blocks: Uint8Array[] = [];
   for (const file of files) {
@@ -48,17 +49,17 @@ export function writeTar(files: readonly TarFile[]): Buffer {
   return Buffer.concat([...blocks, tarEnd()]);
 }
 
-/** Fills the last block of a file of so many bytes. */
+/** Returns the padding for the last block of a file with the given size. */
 export function tarPadding(bytes: number): Uint8Array {
   return Buffer.alloc((blockBytes - (bytes % blockBytes)) % blockBytes);
 }
 
-/** Ends an archive. */
+/** Returns the end-of-archive marker. */
 export function tarEnd(): Uint8Array {
   return Buffer.alloc(2 * blockBytes);
 }
 
-/** What stands before the bytes of a file, for archives that are written piece by piece. */
+/** Returns the header block of a file, for archives that are written incrementally. */
 export function tarHeader({
   name,
   bytes,
@@ -82,7 +83,7 @@ export function tarHeader({
   return block;
 }
 
-/** Sum of the bytes, those of the sum itself counted as blanks. */
+/** Sums the header's bytes, counting the checksum field as spaces. */
 function checksum(block: Uint8Array): number {
   const [offset, length] = fields.checksum;
   let sum = 0;
@@ -91,19 +92,19 @@ function checksum(block: Uint8Array): number {
 }
 
 export interface TarEvents {
-  /** A file begins. Throw to stop. */
+  /** Called at the start of each file. Throwing stops the reader. */
   onFile(name: string, bytes: number): void;
-  /** The next bytes of it; the receiver copies what it keeps. */
+  /** Called with the next chunk of the file. The handler must copy any bytes that it keeps. */
   onData(chunk: Uint8Array): void;
 }
 
-/** Reads an archive piece by piece. */
+/** Reads an archive incrementally. */
 export class TarReader {
   readonly #events: TarEvents;
-  /** The header that is being gathered. */
+  /** The partially received header. */
   readonly #block = Buffer.alloc(blockBytes);
   #filled = 0;
-  /** Of the current file: bytes to come, and blanks behind them. */
+  /** The remaining content and padding bytes of the current file. */
   #content = 0;
   #padding = 0;
   #ended = false;
@@ -112,7 +113,7 @@ export class TarReader {
     this.#events = events;
   }
 
-  /** @throws TarError, and what the events throw. */
+  /** @throws TarError, or any error that a handler throws. */
   push(bytes: Uint8Array): void {
     let at = 0;
     while (at < bytes.length && !this.#ended) {
@@ -136,7 +137,7 @@ export class TarReader {
     }
   }
 
-  /** Says that nothing follows. @throws TarError when something is missing. */
+  /** Signals the end of the input. @throws TarError if the archive is truncated. */
   end(): void {
     if (this.#filled > 0 || this.#content > 0) throw new TarError('unexpected EOF');
   }

@@ -1,6 +1,6 @@
 /**
- * The payload of a user event: one msgpack map, in the newer dialect of that format as nothing else on the wire, with
- * empty fields left out.
+ * Encodes and decodes the payload of a user event. It is one msgpack map with empty fields omitted. Unlike all other
+ * messages, it uses the newer msgpack dialect.
  */
 
 export interface UserEventFields {
@@ -50,7 +50,7 @@ function bin(bytes: Uint8Array): Buffer {
   return sized(0xc4, bytes);
 }
 
-/** `first` is the mark of the form with a length of one byte; those of two and four follow it. */
+/** `first` is the marker for a 1-byte length. The markers for 2-byte and 4-byte lengths follow it. */
 function sized(first: number, bytes: Uint8Array): Buffer {
   if (bytes.length < 2 ** 8) return Buffer.concat([Buffer.from([first, bytes.length]), bytes]);
   if (bytes.length < 2 ** 16) {
@@ -62,7 +62,7 @@ function sized(first: number, bytes: Uint8Array): Buffer {
 }
 
 /**
- * Fields that are missing are empty, unknown ones are read over; strings and bytes may stand for each other.
+ * Decodes a payload. Missing fields are empty, unknown fields are skipped, and str and bin are interchangeable.
  * @throws UserEventError
  */
 export function decodeUserEvent(payload: Uint8Array): UserEventFields {

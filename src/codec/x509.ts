@@ -1,7 +1,7 @@
 /**
- * Certificates and requests for them (RFC 5280, RFC 2986), for the mesh (their name is a URI) and for agents (theirs are
- * host names and addresses). What stands in them is decided here; `@peculiar/x509` writes, reads and verifies it, and is
- * loaded with the first.
+ * Creates and reads certificates (RFC 5280) and signing requests (RFC 2986). Mesh certificates are identified by a URI,
+ * and agent certificates by host names and addresses. This file determines their contents. `@peculiar/x509` encodes,
+ * parses and verifies them, and is loaded on first use.
  */
 import { createHash, createPublicKey, type KeyObject, webcrypto } from 'node:crypto';
 import type {
@@ -12,10 +12,10 @@ import type {
   X509Certificate,
 } from '@peculiar/x509';
 
-/** All keys sign with it, as the peers' do. */
+/** The signature hash for all key types, as in Consul. */
 const hash = 'SHA-256';
 const rsa = 'RSASSA-PKCS1-v1_5';
-/** Names of curves in certificates and in web cryptography. */
+/** Maps OpenSSL curve names to Web Crypto names. */
 const curves: Readonly<Record<string, string>> = { prime256v1: 'P-256', secp384r1: 'P-384', secp521r1: 'P-521' };
 
 const subjectAltName = '2.5.29.17';
@@ -31,7 +31,7 @@ export class CertificateError extends Error {
   }
 }
 
-/** What a certificate is good for besides its common name. */
+/** The subject alternative names of a certificate. */
 export interface AlternativeNames {
   readonly uri?: string;
   readonly dnsNames?: readonly string[];
@@ -41,24 +41,24 @@ export interface AlternativeNames {
 export interface CertificateParts extends AlternativeNames {
   readonly serial: bigint;
   readonly commonName: string;
-  /** Certificate of the authority that signs, PEM; without it the certificate is signed by itself. */
+  /** The issuing CA's certificate in PEM. Without it, the certificate is self-signed. */
   readonly issuer?: string;
-  /** What the certificate of a leaf is for; default both. */
+  /** The extended key usages of a leaf certificate. The default is both. */
   readonly purposes?: readonly ('client' | 'server')[];
-  /** An authority for names below these domains only. */
+  /** Restricts a CA to names under these domains. */
   readonly permittedDomains?: readonly string[];
-  /** ms since 1970; whole seconds count. */
+  /** Unix time in ms, truncated to whole seconds. */
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
   readonly publicKey: KeyObject;
   /** The issuer's private key. */
   readonly signingKey: KeyObject;
   readonly isAuthority: boolean;
-  /** How many authorities may stand between this one and a leaf; default any number. */
+  /** The maximum number of intermediate CAs below this one. The default is unlimited. */
   readonly authoritiesBelow?: number;
 }
 
-/** What names a key in certificates: a hash of its public form. */
+/** Returns the key identifier used in certificates, which is a hash of the public key. */
 export function x509KeyId(key: KeyObject): Uint8Array {
   return createHash('sha256').update(publicDer(key)).digest();
 }
@@ -111,7 +111,7 @@ export async function makeCertificate(parts: CertificateParts): Promise<string> 
 }
 
 /**
- * The certificate of an authority as another one signs it, so that whoever trusts the other trusts this one too.
+ * Signs a CA's certificate with another CA, so that clients that trust the signer also trust this CA.
  * @param certificate PEM.
  * @returns PEM. @throws CertificateError
  */
@@ -139,7 +139,7 @@ export async function crossSign(
   return pemText(signed);
 }
 
-/** @returns a request for a certificate with these names, PEM. */
+/** @returns a certificate signing request for these names, in PEM. */
 export async function makeCertificateRequest(
   key: KeyObject,
   commonName: string,
@@ -163,8 +163,8 @@ export interface CertificateRequest {
 }
 
 /**
- * Reads a request (PEM) and verifies that who made it has the key.
- * @throws CertificateError when it is none, or its signature is wrong.
+ * Parses a PEM signing request and verifies that the requester holds the private key.
+ * @throws CertificateError if the request is malformed or its signature is invalid.
  */
 export async function readCertificateRequest(pem: string): Promise<CertificateRequest> {
   if (!/-----BEGIN (?:NEW )?CERTIFICATE REQUEST-----/.test(pem))
@@ -190,7 +190,7 @@ export async function readCertificateRequest(pem: string): Promise<CertificateRe
 }
 
 async function load() {
-  // What they are built on asks for this first.
+  // A dependency of these packages requires this polyfill to be loaded first.
   await import('reflect-metadata');
   return await import('./x509-packages.ts');
 }
@@ -211,7 +211,7 @@ function alternativeNames({ uri, dnsNames = [], ipAddresses = [] }: AlternativeN
   ];
 }
 
-/** Names outside these domains are not the authority's to certify. */
+/** Builds a name constraints extension that limits a CA to these domains. */
 async function constraintTo(domains: readonly string[]): Promise<Extension> {
   const { AsnConvert, Extension, GeneralName, GeneralSubtree, GeneralSubtrees, NameConstraints } = await load();
   const subtrees = domains.map((dNSName) => new GeneralSubtree({ base: new GeneralName({ dNSName }) }));
@@ -223,7 +223,7 @@ function keyIdIn(certificate: X509Certificate): string | undefined {
   return certificate.getExtension<SubjectKeyIdentifierExtension>(subjectKeyId)?.keyId;
 }
 
-/** @throws CertificateError for a key that certificates cannot be signed with. */
+/** @throws CertificateError if the key cannot sign certificates. */
 export function requireSigningKey(key: KeyObject): void {
   algorithmOf(key);
 }
@@ -232,7 +232,7 @@ function publicDer(key: KeyObject): Uint8Array<ArrayBuffer> {
   return Uint8Array.from((key.type === 'public' ? key : createPublicKey(key)).export({ type: 'spki', format: 'der' }));
 }
 
-/** @throws CertificateError for a key of a kind that certificates of ours do not have. */
+/** @throws CertificateError if the key type is not supported. */
 function algorithmOf(key: KeyObject): { readonly name: string; readonly hash: string; readonly namedCurve?: string } {
   if (key.asymmetricKeyType === 'rsa') return { name: rsa, hash };
   const namedCurve = curves[key.asymmetricKeyDetails?.namedCurve ?? ''];

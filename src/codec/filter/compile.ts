@@ -1,7 +1,6 @@
 /**
- * Filter expressions, tree to predicate: selectors, operators and values are checked against the table of fields once,
- * when the filter is compiled; afterwards a record is only looked at. Below a list of structures a match holds if any
- * element matches, negated operators included.
+ * Compiles a filter's syntax tree to a predicate. Selectors, operators and values are validated against the field table
+ * once, at compile time. A match on a list of structs succeeds if any element matches, even with a negated operator.
  */
 import { unreachable } from '../../lib/index.ts';
 import { compileGoRegexp, type GoRegexpBudget, GoRegexpBudgetError } from '../go/regexp.ts';
@@ -9,16 +8,16 @@ import type { FilterField, FilterFields } from './fields.ts';
 import { FilterError, type FilterTree, type MatchOperator, parseFilter } from './syntax.ts';
 
 /**
- * What the regular expressions of one filter may cost over all its records, in instructions: about half a second. The
- * whole agent waits meanwhile, and an expression has room for hundreds of the worst sort.
+ * The instruction budget for the regular expressions of one filter over all records, about half a second. Matching
+ * blocks the event loop, and one expression can contain hundreds of worst-case patterns.
  */
 export const filterStepsMax = 20_000_000;
 
-/** Tells whether a record matches. Absent fields count as Go's zero values, absent structures never match. */
+/** Returns whether a record matches. Absent fields count as Go's zero values, and absent structs never match. */
 export interface Filter {
-  /** @throws FilterError when the regular expressions have cost too much since the last renewal. */
+  /** @throws FilterError if the regular expressions have exceeded their budget since the last `renew`. */
   (record: object): boolean;
-  /** Begins a new evaluation: what the regular expressions may cost is whole again. */
+  /** Resets the regular expression budget for a new evaluation. */
   renew(): void;
 }
 
@@ -51,7 +50,7 @@ function compileTree(tree: FilterTree, fields: FilterFields, budget: GoRegexpBud
     const operand = compileTree(tree.operand, fields, budget);
     return (record) => !operand(record);
   }
-  // A chain leans to the right: walked, not recursed into, so its length costs no stack.
+  // A chain is right-nested. A loop walks it, so that a long chain cannot overflow the stack.
   const { op } = tree;
   const operands: Predicate[] = [];
   let rest: FilterTree = tree;
@@ -71,7 +70,7 @@ function compileMatch(match: Omit<Match, 'budget'>, fields: FilterFields, budget
   return descend({ ...match, budget }, { struct: fields }, 0);
 }
 
-/** The predicate over a value of type `field`, from the `depth`-th part of the selector on. */
+/** Builds the predicate for a value of type `field`, starting at selector segment `depth`. */
 function descend(match: Match, field: FilterField, depth: number): Predicate {
   const part = match.selector[depth];
   if (part === undefined) return test(match, field);
@@ -99,7 +98,7 @@ function isMap(field: FilterField): boolean {
   return elementsOfMaps.has(field) || (typeof field === 'object' && 'map' in field);
 }
 
-/** An absent key answers by operator alone. */
+/** Applies `predicate` to a map entry. If the key is absent, the operator alone determines the result. */
 function keyed(key: string, predicate: Predicate, operator: MatchOperator): Predicate {
   const absent = operator !== 'Equal' && operator !== 'In' && operator !== 'Is Not Empty';
   return (value) => {
@@ -108,7 +107,7 @@ function keyed(key: string, predicate: Predicate, operator: MatchOperator): Pred
   };
 }
 
-/** The comparison itself, at the end of the selector. */
+/** Builds the comparison for the field that the selector ends at. */
 function test(match: Match, field: FilterField): Predicate {
   const { operator, value } = match;
   switch (operator) {
@@ -185,7 +184,7 @@ function coerceBool(match: Match): boolean {
 
 const int64Max = 2n ** 63n;
 
-/** Go's base 0: `0x1f`, `0b1`, `0o17`, `017`, underscores between digits after a base prefix. */
+/** Parses like Go's `ParseInt` with base 0: `0x1f`, `0b1`, `0o17`, `017` and underscores between digits. */
 function coerceInt(match: Match): bigint {
   const found = /^([+-]?)(?:(0[xX](?:_?[\da-fA-F])+|0[bB](?:_?[01])+)|0[oO]?((?:_?[0-7])+)|(0|[1-9](?:_?\d)*))$/.exec(
     match.value,

@@ -1,8 +1,8 @@
-/** What a filter expression may be about: the fields of a kind of record, as far as they can be selected. */
+/** Types that describe which fields of a record a filter expression can select. */
 
 /**
- * Type of one selectable field: a scalar, a list of strings, a map to strings or to lists of them, or a structure, list of structures or
- * map of structures with fields of their own.
+ * The type of one selectable field: a scalar, a string list, a map of strings or string lists, or a struct, struct list
+ * or struct map with nested fields.
  */
 export type FilterField =
   | 'string'

@@ -1,19 +1,21 @@
 /**
- * Filter expressions, text to tree: `Service == web and (prod in Tags or Meta.env is empty)`. A parsing expression
- * grammar read by recursive descent: every alternative starts again at the same place, and the furthest place reached
- * is what an error names.
+ * Parses a filter expression such as `Service == web and (prod in Tags or Meta.env is empty)` to a syntax tree. This is
+ * a recursive descent PEG parser: each alternative backtracks to the same position, and an error reports the furthest
+ * position reached.
  *
- * No library on npm knows this language.
+ * No npm library implements this language.
  */
 
-/** Longest accepted expression, characters. */
+/** The maximum length of an expression, in characters. */
 const expressionMax = 16_384;
 /** Deepest nesting of parentheses and `not`. */
 const depthMax = 250;
 
-/** A wrong filter expression; the message is what Consul says after `Failed to create boolean expression evaluator: `. */
+/**
+ * An invalid filter expression. The message is Consul's text after `Failed to create boolean expression evaluator: `.
+ */
 export class FilterError extends Error {
-  /** `syntax`: the text itself is wrong; `field`: it does not fit the records' fields. */
+  /** `syntax` means that parsing failed. `field` means that the expression does not fit the record's fields. */
   readonly phase: 'syntax' | 'field';
 
   constructor(message: string, phase: 'syntax' | 'field') {
@@ -80,7 +82,7 @@ class Parser {
     return this.#chain('or', () => this.#chain('and', () => this.#not()));
   }
 
-  /** `operand _ "and" _ operand …`, grouped to the right; without recursion, so a long chain is not deep. */
+  /** Parses `operand _ "and" _ operand …` as right-associative. It uses a loop, so a long chain needs no stack. */
   #chain(op: 'or' | 'and', operand: () => FilterTree | undefined): FilterTree | undefined {
     const first = operand();
     if (first === undefined) return undefined;
@@ -227,7 +229,7 @@ class Parser {
     return this.#pattern(/[ \t\r\n]+/y, undefined) !== undefined;
   }
 
-  /** Blanks that must be there. */
+  /** Consumes required whitespace. */
   #gap(): boolean {
     return this.#pattern(/[ \t\r\n]+/y, 'a blank') !== undefined;
   }
@@ -285,7 +287,7 @@ const simpleEscapes: Readonly<Record<string, string>> = {
   '\\': '\\',
 };
 
-/** The inside of a Go string literal in double quotes; undefined when an escape is wrong. */
+/** Decodes the contents of a double-quoted Go string literal. Returns undefined if an escape is invalid. */
 function unquoteGo(text: string): string | undefined {
   if (text.includes('\n')) return undefined;
   if (!text.includes('\\')) return text;

@@ -1,6 +1,6 @@
 /**
- * Standard base64 as Go decodes it: padding required, line feeds skipped, and the first byte that does not fit is
- * named. Node's own decoder takes anything and says nothing.
+ * Decodes standard base64 as Go does: padding is required, line breaks are skipped, and an error reports the first
+ * invalid byte. Node's decoder silently accepts any input.
  */
 
 /** @throws Error `illegal base64 data at input byte N`. */
@@ -9,7 +9,7 @@ export function decodeGoBase64(text: string): Buffer {
   const lineFeedsFrom = (at: number): number => at + /^[\r\n]*/.exec(text.slice(at))![0].length;
   const at = text.search(/[^A-Za-z\d+/\r\n]/);
   const digits = (at === -1 ? text : text.slice(0, at)).replaceAll(/[\r\n]/g, '').length;
-  /** Digits in the last group of four. */
+  /** The number of digits in the last group of four. */
   const place = digits % 4;
   if (at === -1) {
     if (place !== 0) throw corrupt(text.length - place);

@@ -1,6 +1,6 @@
 /**
- * Go durations: `1h15m0.5s` in both directions. Every duration a user writes comes through here, with Go's own error
- * texts, because clients match on them.
+ * Parses and formats Go durations such as `1h15m0.5s`. All user-supplied durations are parsed here. The error messages
+ * are Go's, because clients match on them.
  */
 const nanosecondsPer: Readonly<Record<string, number>> = {
   ns: 1,
@@ -13,7 +13,7 @@ const nanosecondsPer: Readonly<Record<string, number>> = {
   h: 3600e9,
 };
 
-/** Go's int64 nanoseconds end here (about 292 years). */
+/** The limit of Go's int64 nanoseconds (about 292 years). */
 const nanosecondsMax = 2 ** 63;
 
 export class GoDurationError extends Error {

@@ -1,22 +1,22 @@
 /**
- * JSON as Go's `encoding/json` reads and writes it. Reading a request: only the first value counts, trailing text is
- * ignored, and the error texts are Go's, because clients match on them. Reading a file: all of it counts. Writing: HTML
- * characters are escaped, bytes are base64, 64-bit integers keep all their digits. JavaScript's own `JSON` does none of
- * that.
+ * Parses and encodes JSON like Go's `encoding/json`, which the built-in `JSON` object cannot do.
+ * - In a request, text after the first value is ignored. Error messages are Go's, because clients match on them.
+ * - In a file, text after the first value is an error.
+ * - The encoder escapes HTML characters, writes bytes as base64 and keeps all digits of 64-bit integers.
  */
 import { atOnce } from '../../interfaces/index.ts';
 import { describeOddCharacter } from '../text/lookalike-characters.ts';
 import { join, type TextPlaces } from '../text/source-positions.ts';
 
-/** Deepest nesting that is read or written; Go's own bound is 10,000, far beyond any request. */
+/** The maximum nesting depth for parsing and encoding. Go's limit is 10,000, far more than any request needs. */
 const depthMax = 512;
-/** Longest integer read exactly; reading takes the square of its length, and 64 bits never need more than 20. */
+/** The longest integer that is parsed exactly. BigInt parsing takes quadratic time, and 64 bits need only 20 digits. */
 const bigintCharactersMax = 64;
 
 export class GoJsonError extends Error {
   /** Byte offset of the offending character (or of the end of the text). */
   readonly offset: number;
-  /** 1-based line and column (in characters) of the same place. */
+  /** The 1-based line and column (in characters) of `offset`. */
   readonly line: number;
   readonly column: number;
 
@@ -30,8 +30,9 @@ export class GoJsonError extends Error {
 }
 
 /**
- * Parses the first JSON value of `input` and ignores what follows. Objects have no prototype, so `__proto__` is a key
- * like any other; of equal keys the last wins; integers beyond 2^53 come out as bigint, absurdly long ones as a rounded number; invalid UTF-8 as U+FFFD.
+ * Parses the first JSON value of `input` and ignores the rest. Objects have no prototype, so `__proto__` is an ordinary
+ * key. The last duplicate key wins. Integers above 2^53 become bigints, or rounded numbers if they are extremely long.
+ * Invalid UTF-8 becomes U+FFFD.
  * @throws GoJsonError with Go's text: `EOF`, `unexpected EOF`, `invalid character 'x' looking for beginning of value`.
  */
 export function parseGoJson(input: Uint8Array | string): unknown {
@@ -41,24 +42,26 @@ export function parseGoJson(input: Uint8Array | string): unknown {
 }
 
 export interface JsonFileOptions {
-  /** Takes a comma behind the last element, as HCL 1 does where it reads JSON. */
+  /** Allows a trailing comma, as HCL 1 does when it parses JSON. */
   readonly trailingCommas?: boolean;
-  /** Passes over what stands behind the value. */
+  /** Ignores any text after the value. */
   readonly restIgnored?: boolean;
-  /** Told where each value stands. */
+  /** Receives the source position of each value. */
   readonly places?: TextPlaces;
 }
 
 /**
- * Parses a text that a person saved: one value and nothing behind it. A key that stands twice in an object joins its
- * objects and lists, so that nothing is lost.
+ * Parses a hand-written file, which must contain exactly one value. The objects and lists of a duplicate key are
+ * merged, so that none is lost.
  * @throws GoJsonError as {@link parseGoJson}, and `invalid character 'x' after top-level value`.
  */
 export function parseJsonFile(text: string, options: JsonFileOptions = {}): unknown {
   return atOnce(parsingJsonFile(text, options));
 }
 
-/** The same as work for turns: what makes a file long is a list in its outermost object. */
+/**
+ * The time-sliced form of {@link parseJsonFile}. It yields within top-level lists, which are what makes a file long.
+ */
 export function parsingJsonFile(text: string, options: JsonFileOptions = {}): Generator<void, unknown> {
   options.places?.begin(text);
   return new Parser(text, options).parsingFile();
@@ -66,7 +69,7 @@ export function parsingJsonFile(text: string, options: JsonFileOptions = {}): Ge
 
 class Parser {
   readonly #text: string;
-  /** Given for files, not for requests. */
+  /** Set when parsing a file, and undefined for a request. */
   readonly #file: JsonFileOptions | undefined;
   #at = 0;
   #depth = 0;
@@ -95,7 +98,7 @@ class Parser {
     if (this.#at >= this.#text.length) throw this.#error('EOF');
   }
 
-  /** As {@link #object}, with a turn after each element of its lists. */
+  /** Works like {@link #object}, but yields after each element of the object's lists. */
   *#outermost(): Generator<void, unknown> {
     const object = Object.create(null) as Record<string, unknown>;
     if (!this.#opens(0x7d)) return object;
@@ -160,7 +163,7 @@ class Parser {
     return array;
   }
 
-  /** The key with its colon, up to the value. */
+  /** Parses a key and its colon, and stops at the value. */
   #key(): string {
     this.#skipSpace();
     if (this.#text.charCodeAt(this.#at) !== 0x22) {
@@ -186,7 +189,7 @@ class Parser {
     this.#file?.places?.note(array, array.length - 1, from, this.#at);
   }
 
-  /** Enters an object or list. @returns false when nothing is in it: it is left again. */
+  /** Enters an object or array. @returns false if it is empty, in which case its end is consumed too. */
   #opens(end: number): boolean {
     this.#enter();
     this.#at++;
@@ -194,7 +197,7 @@ class Parser {
     return !this.#ends(end);
   }
 
-  /** After a member: whether another one follows. If not, the object or list is left. */
+  /** Returns whether another member follows. If none does, consumes the end of the object or array. */
   #goesOn(end: number, where: string): boolean {
     this.#skipSpace();
     if (this.#ends(end)) return false;
@@ -311,13 +314,13 @@ class Parser {
     const character = this.#text[this.#at];
     if (character === undefined) return this.#error('unexpected EOF');
     const odd = this.#file === undefined ? undefined : describeOddCharacter(character);
-    // Go names only the first byte of what people cannot see anyway.
+    // Go would report only the first byte, which does not help with an invisible or lookalike character.
     if (odd !== undefined) return this.#error(`invalid character ${where}, ${odd}`);
     const advice = this.#file === undefined ? '' : this.#adviceOn(character);
     return this.#error(`invalid character ${quoteCharacter(character)} ${where}${advice}`);
   }
 
-  /** What JavaScript, YAML and web pages allow, and JSON does not. */
+  /** Returns a hint for syntax that JavaScript or YAML allows but JSON does not. */
   #adviceOn(character: string): string {
     if ('}]'.includes(character) && /,\s*$/.test(this.#text.slice(Math.max(0, this.#at - 100), this.#at))) {
       return ': remove the comma before it';
@@ -352,7 +355,7 @@ function isDigit(c: number): boolean {
   return c >= 0x30 && c <= 0x39;
 }
 
-/** Go looks at single bytes here, so of a longer character only the first byte is named. */
+/** Quotes a character as Go does. Go scans bytes, so it reports only the first byte of a multi-byte character. */
 function quoteCharacter(character: string): string {
   if (character === "'") return String.raw`'\''`;
   if (character === '"') return `'"'`;
@@ -376,25 +379,25 @@ const controlNames: Readonly<Record<number, string>> = {
 };
 
 export interface GoJsonLayout {
-  /** 4 blanks a level and a final line feed; otherwise compact without one. */
+  /** Indents by 4 spaces and appends a newline. Otherwise the output is compact and has no final newline. */
   readonly pretty: boolean;
 }
 
 /**
- * Writes `value` as Go does: bigint with all digits, bytes as base64, `Map` as an object ordered by key, fields that
- * are undefined left out. Plain objects keep the order of their fields.
+ * Encodes `value` as Go does: a bigint with all digits, bytes as base64, and a `Map` as an object sorted by key.
+ * Undefined fields are omitted. Plain objects keep their field order.
  */
 export function encodeGoJson(value: unknown, { pretty }: GoJsonLayout = { pretty: false }): string {
   return pretty ? `${write(value, 0, true)}\n` : write(value, 0, false);
 }
 
-/** One character in a string that Go writes differently from `"…"` around it. */
+/** Matches a character that Go may escape in a string. */
 // oxlint-disable-next-line no-control-regex
 const needsEscape = /["\\<>&\u0000-\u001f\u2028\u2029\ud800-\udfff]/;
-/** After `JSON.stringify`: what JavaScript leaves as it is or writes in another way. */
+/** Matches the places where the output of `JSON.stringify` differs from Go's. */
 const goEscapes = /[<>&\u2028\u2029]|\\[bf\\]/g;
 
-/** The string as Go writes it, with its quotes. */
+/** Encodes a string as Go does, including the quotes. */
 export function encodeGoJsonString(text: string): string {
   if (!needsEscape.test(text)) return `"${text}"`;
   return JSON.stringify(text.toWellFormed()).replaceAll(goEscapes, (found) => {
@@ -444,7 +447,7 @@ function write(value: unknown, depth: number, pretty: boolean): string {
       if (field !== undefined) add(`${encodeGoJsonString(name)}:`, field);
     }
   } else {
-    // V8 reads fields in this kind of loop by their places, without looking their names up.
+    // In a for-in loop, V8 reads fields by offset instead of looking them up by name.
     for (const name in value) {
       const field = (value as Record<string, unknown>)[name];
       if (field !== undefined) add(labelOf(name), field);
@@ -453,12 +456,12 @@ function write(value: unknown, depth: number, pretty: boolean): string {
   return fields === '' ? '{}' : `{${fields}${indent}}`;
 }
 
-/** More names, and longer ones, than all records have: what users write can be an object, too. */
+/** These limits exceed what all record types need. They bound the cache, because users can supply objects too. */
 const labelsMax = 4096;
 const labelCharactersMax = 64;
 const labels = new Map<string, string>();
 
-/** `"Name":`. The same few are most of what is written. */
+/** Returns the encoded `"Name":`. The result is cached, because a few field names make up most of the output. */
 function labelOf(name: string): string {
   let label = labels.get(name);
   if (label !== undefined) return label;

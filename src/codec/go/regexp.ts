@@ -1,21 +1,21 @@
 /**
- * Go's regular expressions (RE2 syntax), matched in time linear in the text: patterns come from clients (filters,
- * events, templates), and a backtracking engine would let one of them stop the agent. The pattern becomes a small
- * program of characters, forks and assertions; all its threads advance over the text together, each at most once a
- * position. Two questions are answered: "does it match somewhere", and "what did the groups of the first match take",
- * for which threads are kept in order of preference. Error texts are Go's.
+ * Implements Go's regular expressions (RE2 syntax) with linear-time matching. Patterns come from clients (filters,
+ * events, templates), and with a backtracking engine one pattern could block the agent. A pattern compiles to a program
+ * of character tests, forks and assertions. Its threads advance over the text in lockstep, each at most once per
+ * position (a Pike VM). The engine can test for a match, or return the capture groups of the first match, for which it
+ * keeps threads in priority order. Error messages are Go's.
  *
- * No library: `re2js` is faster on ordinary patterns, but sets no limit to what a filter may cost; one short pattern
- * over 200 short texts kept it busy for 20 s.
+ * `re2js` is faster on ordinary patterns, but it has no cost limit. One short pattern over 200 short strings took it 20
+ * s.
  */
 
-/** Longest accepted pattern, characters. */
+/** The maximum length of a pattern, in characters. */
 const patternMax = 4096;
 /** Deepest nesting of groups. */
 const depthMax = 200;
 /** Largest count in `{n,m}` (Go's own bound). */
 const repeatMax = 1000;
-/** Most instructions of a compiled pattern; the work a character of text can cause. */
+/** The maximum number of instructions in a compiled pattern, which bounds the work per input character. */
 const programMax = 5_000;
 
 export class GoRegexpError extends Error {
@@ -25,7 +25,7 @@ export class GoRegexpError extends Error {
   }
 }
 
-/** What matching may still cost, shared by whatever matches for one purpose: instructions looked at. */
+/** The number of instructions that matching may still execute. Several patterns can share one budget. */
 export interface GoRegexpBudget {
   steps: number;
 }
@@ -34,8 +34,8 @@ export interface GoRegexpBudget {
 export class GoRegexpBudgetError extends Error {}
 
 /**
- * Compiles `pattern`; the result tells whether a text contains a match (unanchored), and throws GoRegexpBudgetError
- * once `budget` is used up.
+ * Compiles `pattern` to a function that tests whether a string contains a match (unanchored). That function throws
+ * GoRegexpBudgetError when `budget` is exhausted.
  * @throws GoRegexpError with Go's text.
  */
 export function compileGoRegexp(pattern: string, budget?: GoRegexpBudget): (text: string) => boolean {
@@ -45,8 +45,8 @@ export function compileGoRegexp(pattern: string, budget?: GoRegexpBudget): (text
 }
 
 /**
- * Compiles `pattern`; the result gives the leftmost match in a text, preferred as Go does: the whole match, then what
- * each group took, "" for one that took no part; null when nothing matches.
+ * Compiles `pattern` to a function that finds the leftmost match, with Go's priority rules. That function returns the
+ * whole match followed by each capture group ("" for an unmatched group), or null if nothing matches.
  * @throws GoRegexpError with Go's text.
  */
 export function compileGoSubmatch(pattern: string): (text: string) => readonly string[] | null {
@@ -70,13 +70,13 @@ type Tree =
   | { readonly op: 'repeat'; readonly item: Tree; readonly min: number; readonly max: number; readonly lazy: boolean };
 
 interface Flags {
-  /** i: upper and lower case are equal. */
+  /** i: matching is case-insensitive. */
   readonly fold: boolean;
   /** m: `^` and `$` also match at line ends. */
   readonly lines: boolean;
   /** s: `.` matches a line feed. */
   readonly dotAll: boolean;
-  /** U: repeats take as little as they can, and as much with `?`. */
+  /** U: repetitions are lazy by default, and greedy with `?`. */
   readonly lazy: boolean;
 }
 
@@ -98,7 +98,7 @@ const classes: Readonly<Record<string, string>> = {
 };
 const perlClasses: Readonly<Record<string, string>> = { d: '0-9', s: '\t\t\n\n\f\f\r\r  ', w: '0-9A-Za-z__' };
 
-/** `a-z` and pairs like `__` to a test. */
+/** Builds a character test from ranges such as `a-z` and pairs such as `__`. */
 function rangesTest(text: string): CharTest {
   const ranges: [number, number][] = [];
   for (let i = 0; i < text.length;) {
@@ -114,7 +114,7 @@ const not =
   (code) =>
     !test(code);
 
-/** The code itself and its simple upper and lower case forms. */
+/** Extends `test` to the simple upper and lower case forms of a character. */
 function foldTest(test: CharTest): CharTest {
   return (code) => {
     if (test(code)) return true;
@@ -217,7 +217,7 @@ class Parser {
     return { min, max };
   }
 
-  /** One item; undefined for a flag group, which matches nothing itself. */
+  /** Parses one atom. Returns undefined for a flag group, which matches nothing itself. */
   #atom(): Tree | undefined {
     const start = this.#at;
     const c = this.#next();
@@ -300,7 +300,7 @@ class Parser {
     return this.#literal(this.#escapedCode(start));
   }
 
-  /** After a backslash: `d`, `W`, `pL`, `P{Greek}`; undefined when it is something else. */
+  /** Parses a class escape after the backslash (`d`, `W`, `pL`, `P{Greek}`). Returns undefined for other escapes. */
   #classEscape(): CharTest | undefined {
     const c = this.#peek() ?? '';
     const perl = perlClasses[c.toLowerCase()];
@@ -324,7 +324,7 @@ class Parser {
   #escapedCode(start: number): number {
     const rest = this.#pattern.slice(this.#at);
     const numeric = /^(?:([0-7]{1,3})|x([\da-fA-F]{2})|x\{([\da-fA-F]+)\})/.exec(rest);
-    // \1 to \7 alone would be back-references, which RE2 does not have
+    // A lone \1 to \7 would be a backreference, which RE2 does not support.
     if (numeric !== null && !(numeric[1] !== undefined && numeric[1].length === 1 && numeric[1] !== '0')) {
       const code =
         numeric[1] === undefined ? Number.parseInt(numeric[2] ?? numeric[3]!, 16) : Number.parseInt(numeric[1], 8);
@@ -417,7 +417,7 @@ class Parser {
   }
 }
 
-/** How many copies nested counted repeats would make. */
+/** Returns how many copies nested counted repetitions expand to. */
 function repeatProduct(tree: Tree): number {
   switch (tree.op) {
     case 'repeat':
@@ -438,7 +438,7 @@ function unicodeProperty(name: string): RegExp | undefined {
     try {
       return new RegExp(`^${form}$`, 'u');
     } catch {
-      // not a property of this kind
+      // The name is not a property of this kind, so try the next form.
     }
   }
   return undefined;
@@ -449,7 +449,7 @@ type Instruction =
   | { readonly op: 'assert'; readonly kind: Assertion; readonly next: number }
   /** `next` is preferred. */
   | { readonly op: 'fork'; next: number; other: number }
-  /** Notes the place: where group `slot / 2` begins, or ends when `slot` is odd. */
+  /** Records the current position as the start of group `slot / 2`, or as its end if `slot` is odd. */
   | { readonly op: 'note'; readonly slot: number; readonly next: number }
   | { readonly op: 'match' };
 
@@ -458,13 +458,13 @@ interface Program {
   readonly start: number;
 }
 
-/** Tree to program, from the end backwards: each piece is given the instruction that follows it. */
+/** Compiles a syntax tree to a program. It works backwards, passing each subtree the instruction that follows it. */
 class Assembler {
   readonly #pattern: string;
   readonly #groups: boolean;
   readonly #instructions: Instruction[] = [];
 
-  /** @param options.groups whether the program notes what groups take. */
+  /** @param options.groups whether the program records capture groups. */
   constructor(pattern: string, options: { readonly groups: boolean }) {
     this.#pattern = pattern;
     this.#groups = options.groups;
@@ -558,7 +558,7 @@ function run({ instructions, start }: Program, text: string, budget: GoRegexpBud
   }
 }
 
-/** A place noted by a thread; the latest of a slot counts. */
+/** A capture position that a thread recorded. The latest one for a slot wins. */
 interface Note {
   readonly slot: number;
   readonly at: number;
@@ -578,7 +578,7 @@ function submatch({ instructions, start }: Program, text: string, groups: number
   for (let at = 0, step = 0; ; step++) {
     const code = at < text.length ? text.codePointAt(at)! : -1;
     const waiting: Thread[] = [];
-    // The most preferred thread on top; a match of a thread ends all that come after it.
+    // The highest-priority thread is on top of the stack. A match discards all threads of lower priority.
     const pending = current.toReversed();
     if (found === null) pending.unshift({ index: start, notes: null });
     while (pending.length > 0) {

@@ -1,4 +1,4 @@
-/** Bytes that are no msgpack of the expected form; says where in the record, e.g. `Service.Port: …`. */
+/** Invalid or unexpected msgpack data. The message includes the field path, e.g. `Service.Port: …`. */
 export class MsgpackError extends Error {
   readonly #problem: string;
   readonly #action: string;
@@ -11,7 +11,7 @@ export class MsgpackError extends Error {
     this.#problem = problem;
   }
 
-  /** The same error seen from the record around: `step` is the field or the position it was met in. */
+  /** Prepends `step`, a field name or list index, to the error's path. */
   within(step: string): this {
     this.#path = this.#path === '' ? step : `${step}.${this.#path}`;
     this.message = `msgpack ${this.#action} error: ${this.#path}: ${this.#problem}`;
@@ -22,7 +22,7 @@ export class MsgpackError extends Error {
 /** A value has the expected type, but lies outside the range of its field. */
 export class MsgpackRangeError extends MsgpackError {}
 
-/** The bytes end inside a value: on a stream the rest may still come, anywhere else the input is broken. */
+/** The input ends inside a value. On a stream the rest may still arrive; anywhere else the input is corrupt. */
 export class MsgpackTruncated extends MsgpackError {
   constructor() {
     super('the bytes end in the middle of a value');

@@ -1,7 +1,7 @@
 /**
- * Go's own binary form of a moment: 15 bytes, seconds since the year 1, nanoseconds, and the zone's offset in minutes,
- * where −1 says "UTC" and 0 a named zone that has no offset. In memory it is the text that Go's JSON shows,
- * `2026-11-20T09:54:30.580111822Z`.
+ * Encodes and decodes Go's binary `time.Time` format. Its 15 bytes hold a version, the seconds since the year 1, the
+ * nanoseconds and the zone offset in minutes, where −1 means UTC and 0 means a named zone with offset zero. In memory a
+ * time is the string that Go's JSON encoder writes, such as `2026-11-20T09:54:30.580111822Z`.
  */
 import { MsgpackError, MsgpackRangeError } from './error.ts';
 
@@ -10,17 +10,17 @@ const timeBytes = 15;
 /** Seconds from 0001-01-01 to 1970-01-01. */
 const unixOffsetSeconds = 62_135_596_800;
 const utcMarker = -1;
-/** JSON has no year beyond these, and neither has a real record: seconds since 1970. */
+/** The range of years that Go's JSON supports, in Unix seconds. No real record lies outside it. */
 const unixSecondsMin = Date.parse('0000-01-01T00:00:00Z') / 1000;
 const unixSecondsMax = Math.floor(Date.parse('9999-12-31T23:59:59Z') / 1000);
 const minutesMax = 24 * 60;
 
-/** `0001-01-01T00:00:00Z`: "never", in Go. */
+/** Go's zero time, which means "never". */
 export const goZeroTime = '0001-01-01T00:00:00Z';
 
 /**
- * @param zone how "Z" is meant: of UTC itself, or of a clock's local zone that happens to be UTC.
- * @throws MsgpackError when `text` is no RFC 3339 time.
+ * @param zone whether "Z" means UTC itself, or a local zone whose offset happens to be zero.
+ * @throws MsgpackError if `text` is not an RFC 3339 time.
  */
 export function encodeGoTime(text: string, zone: 'utc' | 'local'): Uint8Array {
   const match = /^(\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2})(?:\.(\d{1,9}))?(Z|[+-]\d{2}:\d{2})$/.exec(text);
@@ -45,13 +45,13 @@ export function encodeGoTime(text: string, zone: 'utc' | 'local'): Uint8Array {
   return bytes;
 }
 
-/** @throws MsgpackError with the peer's own words where there is nothing to read. */
+/** @throws MsgpackError with Go's error text if the bytes are not a valid time. */
 export function decodeGoTime(bytes: Uint8Array | null): string {
   if (bytes === null) throw new MsgpackError('Time.UnmarshalBinary: no data');
   const view = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (view[0] !== version) throw new MsgpackError('Time.UnmarshalBinary: unsupported version');
   if (view.length !== timeBytes) throw new MsgpackError('Time.UnmarshalBinary: invalid length');
-  // What is beyond 2^53, and read inexactly, is beyond all years too.
+  // A value above 2^53 loses precision here, but the range check below rejects it anyway.
   const seconds = view.readInt32BE(1) * 2 ** 32 + view.readUInt32BE(5) - unixOffsetSeconds;
   const nanoseconds = view.readInt32BE(9);
   const marked = view.readInt16BE(13);
@@ -67,7 +67,7 @@ export function decodeGoTime(bytes: Uint8Array | null): string {
     throw new MsgpackRangeError('a time outside the years 0 to 9999');
   }
   const milliseconds = nanoseconds / 1e6;
-  // To the millisecond it is the text that the language makes: strings put together keep their parts beside them.
+  // For whole milliseconds, `toISOString` returns a flat string. A concatenated string would retain its pieces.
   if (minutes === 0 && Number.isInteger(milliseconds) && milliseconds % 10 !== 0) {
     return new Date(wallSeconds * 1000 + milliseconds).toISOString();
   }

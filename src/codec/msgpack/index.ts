@@ -1,14 +1,14 @@
 /**
- * The msgpack of the peer: Go's net/rpc, gossip, Raft and snapshots all speak it.
+ * The msgpack dialect that Consul uses for net/rpc, gossip, Raft and snapshots.
  *
- * No library: `@msgpack/msgpack` and `msgpackr` write the newer types, which the peer refuses where it expects text.
+ * `@msgpack/msgpack` and `msgpackr` write the newer msgpack types, which Consul rejects where it expects a string.
  */
 export { MsgpackError, MsgpackRangeError, MsgpackTruncated } from './error.ts';
 export { goZeroTime } from './go-time.ts';
 export { MsgpackReader, type MsgpackType, type ReadOptions } from './reader.ts';
 export { converted, empty, newer, nil, opt, type OptionalShape, record, type RecordFields, text } from './record.ts';
 export { decodeShape, encodeShape, type Shape, type ShapeInput, type ShapeOf } from './shape.ts';
-/** The shapes themselves, under one name because theirs are short: `shapes.struct({ Node: shapes.str })`. */
+/** The shapes have short names, so they are exported as a namespace: `shapes.struct({ Node: shapes.str })`. */
 export * as shapes from './shapes.ts';
 export { MsgpackStream } from './stream.ts';
 export type { Fields, StructShape } from './struct.ts';

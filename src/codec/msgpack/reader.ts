@@ -1,22 +1,23 @@
 /**
- * Reads msgpack as tolerantly as the peer's Go library: text and bytes as raw or str8, bytes also as bin or a list of
- * small integers, integers in any width that holds them, 0 and 1 as bool, nil as anything. Every length is checked
- * against the bytes that are there before anything is made.
+ * Reads msgpack as leniently as Consul's Go library. It accepts raw or str8 for strings and bytes, bin or a list of
+ * small integers for bytes, any integer width, 0 and 1 for bools, and nil for any type. Every length is checked against
+ * the remaining input before anything is allocated.
  */
 import { MsgpackError, MsgpackRangeError, MsgpackTruncated } from './error.ts';
 import { recentText, recentTextBytesMax } from './string-cache.ts';
 
 /**
- * Places for values (items, pairs, fields) that any input may fill, and one for so many bytes of it on top. The fullest
- * messages of real peers fill one for three bytes; a million empty records in a megabyte would take a gigabyte.
+ * The allocation budget, in slots for values (items, pairs and fields). Every input gets `slotsMin` slots, plus one per
+ * `bytesPerSlot` bytes. The densest real messages use one slot per three bytes. Without a budget, a million empty
+ * records in one megabyte would allocate a gigabyte.
  */
 const placesMin = 1 << 20;
 const bytesPerPlace = 2;
-/** More than that are of no message, however long: a quarter of a gigabyte of memory at least. */
+/** The budget limit for a message of any length. This many slots take at least 256 MB of memory. */
 const placesMax = 1 << 25;
 /**
- * The most places that one byte of an encoder's output can fill: an empty list in a list fills two. Records fill fewer,
- * because an encoder writes the names of their fields. This budget therefore admits every record that can be written.
+ * The most slots that one byte of encoder output can use: an empty list inside a list uses two. Records use fewer,
+ * because the encoder writes their field names. This budget therefore admits every record that can be written.
  */
 const storedPlacesPerByte = 2;
 
@@ -32,14 +33,14 @@ export interface ReadOptions {
 
 const strict: ReadOptions = {};
 
-/** What kind of value a first byte begins. */
+/** The type of a value, as given by its first byte. */
 export type MsgpackType = 'nil' | 'bool' | 'int' | 'float' | 'raw' | 'bin' | 'array' | 'map';
 
 export class MsgpackReader {
   readonly #bytes: Buffer;
   readonly #options: ReadOptions;
   #at: number;
-  /** Places that are left to fill. */
+  /** The remaining allocation budget. */
   #places: number;
 
   constructor(bytes: Uint8Array, position = 0, options = strict) {
@@ -61,12 +62,12 @@ export class MsgpackReader {
     return this.#bytes.length - this.#at;
   }
 
-  /** The kind of the next value. @throws MsgpackError for ext and other marks that the peer has no values for. */
+  /** Returns the type of the next value. @throws MsgpackError for ext and other markers that Consul does not use. */
   peekType(): MsgpackType {
     return typeOf(this.#peek());
   }
 
-  /** Takes a nil if one is next. */
+  /** Consumes the next value if it is nil, and returns whether it was. */
   nil(): boolean {
     if (this.#peek() !== 0xc0) return false;
     this.#at++;
@@ -121,17 +122,17 @@ export class MsgpackReader {
     return Number(this.#integer('a float'));
   }
 
-  /** Text; nil is "". Bytes that are no UTF-8 become U+FFFD: see {@link byteString}. */
+  /** Reads a string; nil is "". Invalid UTF-8 becomes U+FFFD, which {@link byteString} avoids. */
   str(): string {
     return this.#text('utf8');
   }
 
-  /** Text as bytes, one character a byte; nil is "". */
+  /** Reads a string with one character per byte; nil is "". */
   byteString(): string {
     return this.#text('latin1');
   }
 
-  /** Bytes, as a view into the input; nil is null, and so is what is empty, as with the peer. */
+  /** Reads bytes as a view into the input. As in Consul, both nil and an empty value are null. */
   raw(): Uint8Array | null {
     const type = this.peekType();
     if (type === 'nil') return this.#accept(null);
@@ -166,15 +167,16 @@ export class MsgpackReader {
   }
 
   /**
-   * Counts what is made of the input beside the items and pairs that it names: the fields of a record.
-   * @throws MsgpackError when it is far more than the length of the input can mean.
+   * Charges `slots` to the allocation budget. Struct readers call it for their fields, which are allocated even if the
+   * input omits them.
+   * @throws MsgpackError if the budget is exhausted.
    */
   fill(places: number): void {
     this.#places -= places;
     if (this.#places < 0) throw new MsgpackError('more values than a message of this length may hold');
   }
 
-  /** Reads what is msgpack again inside a value that was read here. */
+  /** Reads msgpack that is embedded in a value from this reader. Both readers share one budget. */
   nested<T>(bytes: Uint8Array, read: (reader: MsgpackReader) => T): T {
     const inner = new MsgpackReader(bytes, 0, this.#options);
     inner.#places = this.#places;
@@ -183,7 +185,7 @@ export class MsgpackReader {
     return value;
   }
 
-  /** Takes the next bytes if they are exactly `encoded`, as the key that is expected. */
+  /** Consumes the next bytes if they equal `encoded`, such as an expected key. */
   match(encoded: Uint8Array): boolean {
     const bytes = this.#bytes;
     const at = this.#at;
@@ -196,9 +198,9 @@ export class MsgpackReader {
     return true;
   }
 
-  /** Reads over one value, whatever it is. */
+  /** Skips one value of any type. */
   skip(): void {
-    // Every value takes one off and a container adds what it holds: no recursion, so no depth to bound.
+    // A container adds its children to `pending`. There is no recursion, so no depth limit is needed.
     for (let pending = 1; pending > 0; pending--) {
       const mark = this.#peek();
       const head = headOf(mark);
@@ -248,7 +250,7 @@ export class MsgpackReader {
     return recent ?? this.#bytes.toString(encoding, at, at + length);
   }
 
-  /** Reads the mark and the length of a raw; the bytes follow. */
+  /** Reads the marker and length of a raw value, and stops at its bytes. */
   #rawLength(binToo: boolean): number {
     const mark = this.#peek();
     if (mark >= 0xa0 && mark < 0xc0) {
@@ -292,7 +294,7 @@ export class MsgpackReader {
     return mark;
   }
 
-  /** Moves on by `count` bytes. @returns where they start. */
+  /** Advances by `count` bytes. @returns the offset of the first one. */
   #take(count: number): number {
     const at = this.#at;
     if (count > this.#bytes.length - at) throw new MsgpackTruncated();
@@ -305,17 +307,17 @@ export class MsgpackReader {
   }
 }
 
-/** How far a value that starts with some byte reaches. */
+/** The layout of a value, as determined by its marker byte. */
 export interface MsgpackHead {
-  /** Bytes of mark, length and inline number together. */
+  /** The total size of the marker, the length field and any inline number. */
   readonly size: number;
-  /** Bytes of the length after the mark; 0 when the mark holds it. */
+  /** The size of the length field after the marker, or 0 if the marker contains the length. */
   readonly lengthSize: 0 | 1 | 2 | 4;
-  /** Length or count that the mark holds. */
+  /** The length or count that the marker contains. */
   readonly fixed: number;
   /** Whether the count is of bytes that follow, or of values. */
   readonly kind: 'bytes' | 'values';
-  /** Values for each one counted: 2 in a map. */
+  /** The number of values per counted item, which is 2 in a map. */
   readonly perItem: number;
 }
 
@@ -375,7 +377,7 @@ const heads: readonly (MsgpackHead | undefined)[] = Array.from({ length: 256 }, 
   }
 });
 
-/** @throws MsgpackError for ext and the other marks that the peer has no values for. */
+/** @throws MsgpackError for ext and other markers that Consul does not use. */
 export function headOf(mark: number): MsgpackHead {
   const found = heads[mark];
   if (found === undefined) throw new MsgpackError(`the mark 0x${mark.toString(16)} begins no value`);

@@ -1,31 +1,31 @@
 /**
- * Go structs whose record in memory is not the same field for field. Go writes every field; a record here may leave out
- * what is zero (`Mode?: string`), and lack fields that only the wire has. One table per record says both, and the
- * compiler holds it against the record's type: a field that is missing, or of another type, does not compile.
+ * Shapes for Go structs whose in-memory type differs from the wire format. Go writes every field, but an in-memory
+ * record may omit zero values (`Mode?: string`) and wire-only fields. One table per record describes both forms. The
+ * compiler checks it against the record's type, so a missing or mistyped field does not compile.
  */
 import type { MsgpackReader } from './reader.ts';
 import { type Shape, str } from './shape.ts';
 import { type Fields, structAs } from './struct.ts';
 import type { MsgpackWriter } from './writer.ts';
 
-/** A field that is left out in memory when it is zero on the wire. */
+/** A field that is omitted in memory if it is zero on the wire. */
 export interface OptionalShape<out T, in In = T> {
   readonly optional: Shape<T | null, In>;
-  /** Whether the wire lacks it, too. */
+  /** Whether a zero value is omitted on the wire too. */
   readonly omitEmpty?: boolean;
 }
 
-/** Marks a field of a {@link record} as one that may be left out. A null of the wire is left out as well. */
+/** Marks a field of a {@link record} as optional. A null on the wire is omitted as well. */
 export function opt<T, In>(shape: Shape<T, In>): OptionalShape<Exclude<T, null>, In> {
   return { optional: shape as Shape<Exclude<T, null> | null, In> };
 }
 
-/** {@link opt} of a field that older peers do not know: it is sent only when it says something. */
+/** Like {@link opt}, for a field that older peers do not support. The field is sent only if it is not empty. */
 export function newer<T, In>(shape: Shape<T, In>): OptionalShape<Exclude<T, null>, In> {
   return { ...opt(shape), omitEmpty: true };
 }
 
-/** Whether `K` may be left out is whether nothing at all would do for the record of that field. */
+/** `K` is optional if `{}` is assignable to `Pick<T, K>`. */
 type FieldShape<T, K extends keyof T> =
   Partial<Pick<T, K>> extends Pick<T, K>
     ? OptionalShape<Exclude<T[K], undefined>, Exclude<T[K], undefined | null>>
@@ -37,12 +37,12 @@ export type RecordFields<T> = { readonly [K in keyof T]-?: FieldShape<T, K> };
 type Row = Readonly<Record<string, unknown>>;
 
 /**
- * A struct with the fields of `T`.
- * @param wireOnly fields that `T` has not: written as zero, passed over when read.
+ * Creates the shape of a struct with the fields of `T`.
+ * @param wireOnly fields that `T` lacks. They are written as zero values and ignored when read.
  */
 export function record<T extends object>(fields: RecordFields<T>, wireOnly: Fields = {}): Shape<T> {
   let known: Required<Shape<Row>> | undefined;
-  // At first use, as with structs.
+  // The shape is built lazily, as in `structAs`.
   const inner = (): Required<Shape<Row>> =>
     (known ??= structOf(fields as Record<string, Shape<unknown> | OptionalShape<unknown>>, wireOnly));
   return {
@@ -79,7 +79,7 @@ function structOf(
   );
 }
 
-/** Whether a field says nothing. An empty list or map does: it is not nil. */
+/** Returns whether a field has its zero value. An empty list or map is not zero, because it differs from nil. */
 function isZero(value: unknown, zero: unknown): boolean {
   if (value === zero) return true;
   if (typeof value !== 'object' || typeof zero !== 'object' || value === null || zero === null) return false;
@@ -91,12 +91,12 @@ function isZero(value: unknown, zero: unknown): boolean {
   return true;
 }
 
-/** Text of which the type knows more than the wire: what stands there is the reader's business to check. */
+/** A string with a narrower TypeScript type. The value is not validated; the caller must check it. */
 export function text<T extends string>(): Shape<T> {
   return str as Shape<unknown> as Shape<T>;
 }
 
-/** `struct{}`: an empty map, whose fields nobody looks at. */
+/** Go's `struct{}`. It is written as an empty map, and its fields are ignored when read. */
 export const empty: Shape<null> = {
   write: (writer) => writer.mapHeader(0),
   read: (reader) => {
@@ -116,7 +116,7 @@ export const nil: Shape<null> = {
   zero: null,
 };
 
-/** A value in another form: `to` makes of it what the wire has, `from` the reverse. */
+/** Adapts a shape to another in-memory type. `to` converts to the wire type and `from` converts back. */
 export function converted<T, W>(
   shape: Shape<W>,
   { to, from }: { readonly to: (value: T) => W; readonly from: (wire: W) => T },

@@ -1,58 +1,55 @@
-/**
- * A shape describes one type of the wire in both directions, and the TypeScript type follows from it.
- */
+/** A shape encodes and decodes one wire type. The TypeScript type is inferred from the shape. */
 import { MsgpackError, MsgpackRangeError, MsgpackTruncated } from './error.ts';
 import { decodeGoTime, encodeGoTime, goZeroTime } from './go-time.ts';
 import { MsgpackReader, type ReadOptions } from './reader.ts';
 import { type MsgpackValue, readValue, setOwn, writeValue } from './value.ts';
 import { MsgpackWriter } from './writer.ts';
 
-/** @typeParam T what is read. @typeParam In what may be written, which may lack fields. */
+/** @typeParam T the decoded type. @typeParam In the type accepted for encoding, which may omit fields. */
 export interface Shape<out T, in In = T> {
-  /** @throws MsgpackError for a value that {@link read} would refuse. */
+  /** @throws MsgpackError for a value that {@link read} would reject. */
   write(writer: MsgpackWriter, value: In): void;
   /** @throws MsgpackError */
   read(reader: MsgpackReader): T;
-  /** Go's zero value: what a field has that the message lacks. */
+  /** Go's zero value, which is used for a field that a message omits. */
   readonly zero: T;
-  /** {@link write} of what may be long: yields where others can have their turn. */
+  /** The time-sliced form of {@link write}, for large values. */
   writing?(writer: MsgpackWriter, value: In): Generator<void, void>;
-  /** {@link read} likewise. */
+  /** The time-sliced form of {@link read}. */
   reading?(reader: MsgpackReader): Generator<void, T>;
 }
 
-/** What a shape reads. */
+/** The type that a shape decodes to. */
 export type ShapeOf<S> = S extends Shape<infer T, never> ? T : never;
-/** What a shape writes. */
+/** The type that a shape accepts for encoding. */
 export type ShapeInput<S> = S extends Shape<unknown, infer In> ? In : never;
 
-/** The bytes of `value`. */
 export function encodeShape<In>(shape: Shape<unknown, In>, value: In): Uint8Array {
   const writer = new MsgpackWriter();
   shape.write(writer, value);
   return writer.bytes();
 }
 
-/** Reads one value; what follows it is not looked at, as with the peer. @throws MsgpackError */
+/** Decodes one value. Like Consul, it ignores trailing bytes. @throws MsgpackError */
 export function decodeShape<T>(shape: Shape<T, never>, bytes: Uint8Array, options?: ReadOptions): T {
   return shape.read(new MsgpackReader(bytes, 0, options));
 }
 
-/** Text. Use {@link byteString} where the bytes may be no UTF-8. */
+/** A UTF-8 string. Use {@link byteString} if the bytes may not be valid UTF-8. */
 export const str: Shape<string> = {
   write: (writer, value) => writer.str(value),
   read: (reader) => reader.str(),
   zero: '',
 };
 
-/** Text as bytes, one character a byte, as KV keys are. */
+/** A string with one character per byte, as used for KV keys. */
 export const byteString: Shape<string> = {
   write: (writer, value) => writer.byteString(value),
   read: (reader) => reader.byteString(),
   zero: '',
 };
 
-/** Bytes; nil is null, and what is read empty becomes null, as with the peer. What is read is a copy. */
+/** Bytes, which are copied when read. As in Consul, both nil and an empty value decode to null. */
 export const bytes: Shape<Uint8Array | null> = {
   write: (writer, value) => writer.raw(value),
   read: (reader) => {
@@ -68,7 +65,7 @@ export const bool: Shape<boolean> = {
   zero: false,
 };
 
-/** Go's signed integers: refused beyond 2^53. */
+/** A Go signed integer. Values beyond 2^53 are rejected. */
 export const int: Shape<number> = {
   write: (writer, value) => writer.int(value),
   read: (reader) => reader.int(),
@@ -95,7 +92,7 @@ function writeUnsigned(writer: MsgpackWriter, value: number | bigint): void {
 export const uint8 = unsigned(0xff);
 export const uint16 = unsigned(0xffff);
 export const uint32 = unsigned(0xffff_ffff);
-/** An unsigned integer that is far below 2^53 in practice, as an index; refused beyond. */
+/** An unsigned integer that stays far below 2^53 in practice, such as an index. Larger values are rejected. */
 export const uint = unsigned(Number.MAX_SAFE_INTEGER);
 
 /** All 64 bits, as in KV flags. */
@@ -105,7 +102,7 @@ export const uint64: Shape<bigint> = {
   zero: 0n,
 };
 
-/** An index that a user may have made up: what is beyond 2^53 is read as 2^53 - 1, which no index reaches. */
+/** A user-supplied index. Values above 2^53 are clamped to 2^53 - 1, which no real index reaches. */
 export const index: Shape<number> = {
   write: writeUnsigned,
   read: (reader) => {
@@ -117,7 +114,7 @@ export const index: Shape<number> = {
 
 const int64MaxNs = 2n ** 63n - 1n;
 
-/** Go's `time.Duration`, ns: exact below 104 days, the nearest number above (ten years occur, as a limit). */
+/** Go's `time.Duration` in ns. It is exact below 104 days and rounded above; ten years occurs as a limit. */
 export const durationNs: Shape<number> = {
   write: (writer, value) => {
     if (Number.isSafeInteger(value)) writer.int(value);
@@ -154,7 +151,7 @@ function goTime(zone: 'utc' | 'local'): Shape<string> {
 /** Go's `time.Time` as RFC 3339 text with nanoseconds. "Z" is written as UTC. */
 export const time = goTime('utc');
 
-/** A `time.Time` that the peer takes from its local clock and never turns to UTC: "Z" is written as a zone of its own. */
+/** A `time.Time` that Consul takes from its local clock without converting to UTC. "Z" is written as a local zone. */
 export const localTime = goTime('local');
 
 function readRawOnly(reader: MsgpackReader): Uint8Array | null {
@@ -169,10 +166,10 @@ export const any: Shape<MsgpackValue, unknown> = {
   zero: null,
 };
 
-/** Items between two turns: large ones take half a millisecond, and several before V8 has compiled the way there. */
+/** The number of items between two yields. Large items take 0.5 ms per batch, and several ms before V8 optimizes. */
 const itemsInTurn = 64;
 
-/** Go's slice: null ⇄ nil, which is not the same as empty. */
+/** A Go slice. null maps to nil, which differs from an empty slice. */
 export function list<T, In = T>(item: Shape<T, In>): Shape<readonly T[] | null, readonly In[] | null> {
   return {
     write: (writer, value) => {
@@ -210,7 +207,7 @@ function writeItems<In>(writer: MsgpackWriter, item: Shape<unknown, In>, items: 
 function readItems<T>(reader: MsgpackReader, item: Shape<T, never>): T[] | null {
   const count = reader.arrayHeader();
   if (count === null) return null;
-  // Most lists in records have one item, and what begins empty gets room for 17 with the first.
+  // Most lists in records have one item, and V8 allocates room for 17 on the first push to an empty array.
   if (count === 1) return [readAt(0, item, reader)];
   const items: T[] = [];
   for (let i = 0; i < count; i++) items.push(readAt(i, item, reader));
@@ -240,7 +237,7 @@ function* readingItems<T>(reader: MsgpackReader, item: Shape<T, never>): Generat
   return items;
 }
 
-/** Go's map with text keys: null ⇄ nil, which is not the same as empty. The order of its keys means nothing. */
+/** A Go map with string keys in no particular order. null maps to nil, which differs from an empty map. */
 export function map<T, In = T>(
   item: Shape<T, In>,
   key: Shape<string> = str,
@@ -292,7 +289,7 @@ function readEntries<T>(reader: MsgpackReader, item: Shape<T, never>, key: Shape
   return entries;
 }
 
-/** Go's pointer: null ⇄ nil. */
+/** A Go pointer. null maps to nil. */
 export function nullable<T, In = T>(shape: Shape<T, In>): Shape<T | null, In | null> {
   return {
     write: (writer, value) => {
@@ -304,7 +301,7 @@ export function nullable<T, In = T>(shape: Shape<T, In>): Shape<T | null, In | n
   };
 }
 
-/** A raw string whose bytes are msgpack again. nil and "" are the inner zero. */
+/** A raw string that contains nested msgpack. nil and "" decode to the inner shape's zero value. */
 export function wrapped<T, In = T>(shape: Shape<T, In>): Shape<T, In> {
   return {
     write: (writer, value) => writer.raw(encodeShape(shape, value)),
@@ -316,7 +313,7 @@ export function wrapped<T, In = T>(shape: Shape<T, In>): Shape<T, In> {
   };
 }
 
-/** A shape that is defined further down, or holds itself. */
+/** A shape that is defined later or is recursive. */
 export function lazy<T, In = T>(shape: () => Shape<T, In>): Shape<T, In> {
   return {
     write: (writer, value) => shape().write(writer, value),
@@ -336,7 +333,7 @@ export function writeAt<In>(name: string, shape: Shape<unknown, In>, writer: Msg
   }
 }
 
-/** Reads one part of a value; an error says which. */
+/** Reads one field or element. An error includes `step` in its path. */
 export function readAt<T>(step: string | number, shape: Shape<T, never>, reader: MsgpackReader): T {
   try {
     return shape.read(reader);

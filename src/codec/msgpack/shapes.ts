@@ -1,3 +1,3 @@
-/** All shapes, of values and of structs. */
+/** Re-exports all value and struct shapes. */
 export * from './shape.ts';
 export * from './struct.ts';

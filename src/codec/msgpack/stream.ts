@@ -1,31 +1,31 @@
 /**
- * Cuts a stream of msgpack values at their ends. Nothing on the wire says how long a message is; this looks at each
- * byte once as it comes, so a large message in small pieces costs no more than one in a single piece.
+ * Splits a byte stream into msgpack values. Messages have no length prefix, so the bytes are scanned as they arrive.
+ * Each byte is scanned once, so a large message costs no more in small chunks than in a single chunk.
  */
 import { MsgpackError } from './error.ts';
 import { headOf } from './reader.ts';
 
-/** The begin of a value that is shorter than this is copied, or a few bytes would keep all that came with them. */
+/** An incomplete value shorter than this is copied, so that a few bytes do not retain the whole chunk. */
 const ownBytesMax = 512;
-/** What has come of a value is copied into a larger buffer up to this size; of a longer one it stays where it is. */
+/** The buffer for an incomplete value grows up to this size. A longer value is kept as several chunks. */
 const partBytes = 1024 * 1024;
 
 export class MsgpackStream {
   readonly #valueBytesMax: number;
   readonly #elementsMax: number;
-  /** What is scanned of a long value, but for what is in the buffer. */
+  /** The scanned chunks of a long value that precede the current buffer. */
   #parts: Uint8Array[] = [];
   #partsLength = 0;
-  /** Never written below `#end`, so that what was handed out stays as it is. */
+  /** Bytes below `#end` are never overwritten, so returned views stay valid. */
   #buffer: Buffer = Buffer.alloc(0);
-  /** Whether the buffer is ours to append to, and not a piece as it came. */
+  /** Whether this class allocated the buffer and may append to it. Otherwise it is the caller's chunk. */
   #owned = false;
   #end = 0;
   /** Where the value that is being scanned starts. */
   #start = 0;
-  /** How far it is scanned; beyond `#end` while a long string is still coming. */
+  /** The scan position. It is beyond `#end` while a long string is incomplete. */
   #at = 0;
-  /** Values that it still lacks. */
+  /** The number of nested values that are still missing. */
   #pending = 1;
   /** The list elements and map entries that it has announced so far. */
   #elements = 0;
@@ -39,7 +39,7 @@ export class MsgpackStream {
     this.#valueBytesMax = valueBytesMax;
   }
 
-  /** Bytes pushed and not handed out yet. */
+  /** The number of bytes that were pushed but not yet returned. */
   get bufferedBytes(): number {
     return this.#partsLength + this.#end - this.#start;
   }
@@ -63,27 +63,27 @@ export class MsgpackStream {
   }
 
   /**
-   * The next value that is here in full, as a view that stays valid; undefined until it is.
-   * @param bytesMax for this one, where it is to be shorter than any.
-   * @throws MsgpackError when the bytes are no msgpack, or the value is longer than allowed.
+   * Returns the next complete value as a view that stays valid, or undefined if it is still incomplete.
+   * @param bytesMax a lower size limit for this value.
+   * @throws MsgpackError if the bytes are not msgpack or the value is too long.
    */
   next(bytesMax = this.#valueBytesMax): Uint8Array | undefined {
     if (!this.#isWhole(bytesMax)) return undefined;
     return this.#parts.length === 0 ? this.#cut() : Buffer.concat(this.#cutInParts());
   }
 
-  /** {@link next} for who puts together what may be long in turns with others: its bytes in their order. */
+  /** Like {@link next}, but returns the value's chunks, so that the caller can join them in time slices. */
   nextInParts(): readonly Uint8Array[] | undefined {
     return this.#isWhole(this.#valueBytesMax) ? this.#cutInParts() : undefined;
   }
 
-  /** Ends the cutting: what was pushed and not handed out. */
+  /** Stops splitting and returns the remaining buffered bytes. */
   rest(): Uint8Array {
     this.#at = this.#end;
     return this.#parts.length === 0 ? this.#cut() : Buffer.concat(this.#cutInParts());
   }
 
-  /** Scans on. @returns whether the value has come to its end. */
+  /** Continues the scan. @returns whether the value is complete. */
   #isWhole(bytesMax: number): boolean {
     while (this.#pending > 0) {
       if (this.#at >= this.#end) return this.#wait(bytesMax);
@@ -106,7 +106,7 @@ export class MsgpackStream {
     return true;
   }
 
-  /** Hands out what is scanned in the buffer; the next value begins behind it. */
+  /** Returns the scanned bytes of the buffer. The next value starts after them. */
   #cut(): Uint8Array {
     const value = this.#buffer.subarray(this.#start, this.#at);
     this.#start = this.#at;
@@ -123,7 +123,7 @@ export class MsgpackStream {
   }
 
   #wait(bytesMax: number): false {
-    // Each value that is missing has a byte at least: a count that cannot come true is refused before it is waited for.
+    // Each missing value takes at least one byte, so an impossible count is rejected without waiting for more data.
     const comeTo = Math.max(this.#at, this.#end) - this.#start;
     checkLength(this.#partsLength + comeTo + this.#pending, bytesMax);
     const live = this.#end - this.#start;
@@ -131,7 +131,7 @@ export class MsgpackStream {
     return false;
   }
 
-  /** Keeps what is scanned as a part of its value. */
+  /** Moves the scanned bytes to the value's list of chunks. */
   #putAway(): void {
     const to = Math.min(this.#at, this.#end);
     if (to === this.#start) return;
@@ -140,7 +140,7 @@ export class MsgpackStream {
     this.#start = to;
   }
 
-  /** Moves what is left into a buffer of our own, with room for more. */
+  /** Moves the remaining bytes to a newly allocated buffer with room to append. */
   #own(bytes: number): void {
     const grown = Buffer.allocUnsafe(bytes);
     this.#buffer.copy(grown, 0, this.#start, this.#end);

@@ -1,16 +1,16 @@
 /**
- * Short texts come again and again: "dc1", "passing", a node's name in each of its checks. Finding the string of the last
- * time costs less than making one, and records that are kept share it.
+ * Caches short decoded strings that recur, such as "dc1", "passing" or the node name in each check. A lookup is cheaper
+ * than creating a string, and stored records share the cached one.
  */
 
-/** Names, addresses and UUIDs (bytes). */
+/** The maximum size of a cached string in bytes. It covers names, addresses and UUIDs. */
 export const recentTextBytesMax = 40;
-/** A power of two. A text takes the place of the one with the same hash, so there are never more. */
+/** The cache size, a power of two. A new string replaces the one with the same hash. */
 const places = 4096;
 
 const texts: string[] = Array.from({ length: places }, () => '');
 
-/** The bytes as text; undefined unless they are ASCII, which all encodings read alike. */
+/** Decodes the bytes through the cache. Returns undefined unless they are ASCII, which all encodings decode alike. */
 export function recentText(bytes: Buffer, start: number, length: number): string | undefined {
   let hash = 0;
   for (let i = 0; i < length; i++) {

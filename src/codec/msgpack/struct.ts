@@ -1,6 +1,7 @@
 /**
- * Go structs are maps with the field names as keys: written with every field and sorted by bytes, read in any order,
- * unknown keys passed over, missing ones zero; as an array too, in the order of declaration.
+ * Shapes for Go structs, which are maps keyed by field name. The writer emits every field, sorted by name. The reader
+ * accepts any order, skips unknown keys and sets missing fields to zero. It also accepts an array of the fields in
+ * declaration order.
  */
 import type { MsgpackReader } from './reader.ts';
 import { encodeShape, readAt, type Shape, type ShapeInput, type ShapeOf, str, writeAt } from './shape.ts';
@@ -8,9 +9,9 @@ import type { MsgpackWriter } from './writer.ts';
 
 export type Fields = Readonly<Record<string, Shape<unknown, never>>>;
 
-/** What a struct of these fields reads. */
+/** The decoded type of a struct with these fields. */
 export type StructOf<F extends Fields> = { readonly [K in keyof F]: ShapeOf<F[K]> };
-/** What it writes: a field that is left out has its zero value. */
+/** The type accepted for encoding. An omitted field is written as its zero value. */
 export type StructInput<F extends Fields> = { readonly [K in keyof F]?: ShapeInput<F[K]> | undefined };
 
 export interface StructShape<F extends Fields> extends Shape<StructOf<F>, StructInput<F>> {
@@ -21,9 +22,9 @@ export interface StructShape<F extends Fields> extends Shape<StructOf<F>, Struct
 }
 
 /**
- * A Go struct.
- * @param fields in Go's order of declaration, by their names on the wire; embedded structs are spread into it.
- * @param options.omitEmpty fields that are left out when they are empty, as the few that Go marks so.
+ * Creates the shape of a Go struct.
+ * @param fields the fields by wire name, in Go's declaration order. Embedded structs are spread into it.
+ * @param options.omitEmpty the fields that Go tags with `omitempty`.
  */
 export function struct<const F extends Fields>(
   fields: F,
@@ -40,8 +41,8 @@ export function struct<const F extends Fields>(
 }
 
 /**
- * A Go struct that is something else in memory.
- * @param made gets the values of all fields in their order of declaration.
+ * Creates the shape of a Go struct that has a different type in memory.
+ * @param build receives the values of all fields in declaration order.
  */
 export function structAs<T>(
   fields: Fields,
@@ -49,10 +50,10 @@ export function structAs<T>(
   made: (values: readonly unknown[]) => T,
 ): Required<Shape<T, Readonly<Record<string, unknown>>>> {
   let known: Layout | undefined;
-  // Made at first use: hundreds of structs are declared at every start, and few of them are sent or read soon.
+  // The layout is built lazily, because hundreds of structs are declared at startup and few are used early.
   const layout = (): Layout => (known ??= layoutOf(fields, omitEmpty));
   let knownZeros: readonly unknown[] | undefined;
-  // Made at first use: a struct may hold a lazy shape that is not there yet.
+  // The zero values are computed lazily, because a struct may contain a `lazy` shape that is not defined yet.
   const zeros = (): readonly unknown[] => (knownZeros ??= layout().declared.map(({ shape }) => shape.zero));
   let zero: T | undefined;
 
@@ -84,11 +85,11 @@ export function structAs<T>(
     }
   }
 
-  /** Which field the next key names. The peer writes them sorted, so it is nearly always the one after the last. */
+  /** Returns the index of the field for the next key. Consul sorts its keys, so it is almost always `expected`. */
   const fieldAt = ({ sorted, byName }: Layout, reader: MsgpackReader, expected: number): number | undefined =>
     expected < sorted.length && reader.match(sorted[expected]!.key) ? expected : byName.get(reader.str());
 
-  /** Reads what is no map. @returns the number of pairs that follow otherwise. */
+  /** Reads a nil or array-encoded struct completely. @returns the number of pairs that follow for a map, else 0. */
   const begin = (reader: MsgpackReader, values: unknown[]): number => {
     reader.fill(values.length + 1);
     if (reader.peekType() !== 'array') return reader.mapHeader() ?? 0;
@@ -148,9 +149,9 @@ export function structAs<T>(
 interface Field {
   readonly name: string;
   readonly shape: Shape<unknown, unknown>;
-  /** In the order of declaration. */
+  /** The field's index in declaration order. */
   readonly place: number;
-  /** Its name as it is on the wire. */
+  /** The encoded field name. */
   readonly key: Uint8Array;
   readonly omitEmpty: boolean;
 }
@@ -159,7 +160,7 @@ interface Layout {
   /** In Go's order of declaration. */
   readonly declared: readonly Field[];
   readonly sorted: readonly Field[];
-  /** Places in `sorted`. */
+  /** Maps a name to its index in `sorted`. */
   readonly byName: ReadonlyMap<string, number>;
   readonly omitted: readonly Field[];
   readonly required: readonly Field[];

@@ -1,13 +1,13 @@
 /**
- * Values without a schema, as in a proxy's `Config`. The peer keeps integers and floats apart there and compares them
- * as different: here a bigint is an integer on the wire and a number is a float64, which numbers from JSON are.
+ * Encodes and decodes schemaless values, such as a proxy's `Config`. Consul treats integers and floats as different
+ * values there. A bigint therefore maps to a msgpack integer, and a number maps to a float64, as JSON numbers do in Go.
  */
 import { isUtf8 } from 'node:buffer';
 import { MsgpackError } from './error.ts';
 import { MsgpackReader } from './reader.ts';
 import { MsgpackWriter } from './writer.ts';
 
-/** Bytes stand only for what is no UTF-8 text. */
+/** A raw value decodes to a `Uint8Array` only if it is not valid UTF-8. */
 export type MsgpackValue =
   | null
   | boolean
@@ -18,10 +18,10 @@ export type MsgpackValue =
   | readonly MsgpackValue[]
   | { readonly [key: string]: MsgpackValue };
 
-/** Far deeper than any configuration, far less than the stack holds. */
+/** This depth is far more than any configuration needs and far less than the stack allows. */
 const depthMax = 100;
 
-/** @throws MsgpackError when `value` holds something that has no form on the wire, or is nested too deep. */
+/** @throws MsgpackError if `value` contains a type that cannot be encoded, or is nested too deeply. */
 export function writeValue(writer: MsgpackWriter, value: unknown, depth = 0): void {
   if (depth > depthMax) throw new MsgpackError(`values nested more than ${depthMax} deep`, 'encode');
   if (value === null || value === undefined) writer.nil();
@@ -80,20 +80,20 @@ export function readValue(reader: MsgpackReader, depth = 0): MsgpackValue {
   }
 }
 
-/** Sets a key that came from outside: `__proto__` must become a key like any other. */
+/** Sets an untrusted key as an own property, so that `__proto__` is treated like any other key. */
 export function setOwn<T>(target: Record<string, T>, key: string, value: T): void {
   if (key !== '__proto__') target[key] = value;
   else Object.defineProperty(target, key, { value, enumerable: true, configurable: true, writable: true });
 }
 
-/** Writes one value without a schema; see {@link MsgpackValue} for what becomes what. */
+/** Encodes one schemaless value. See {@link MsgpackValue} for the supported types. */
 export function encodeMsgpack(value: MsgpackValue): Uint8Array {
   const writer = new MsgpackWriter();
   writeValue(writer, value);
   return writer.bytes();
 }
 
-/** Reads one value without a schema. What follows it is not looked at. @throws MsgpackError */
+/** Decodes one schemaless value and ignores trailing bytes. @throws MsgpackError */
 export function decodeMsgpack(bytes: Uint8Array): MsgpackValue {
   return readValue(new MsgpackReader(bytes));
 }

@@ -1,15 +1,15 @@
 /**
- * Writes msgpack exactly as the peer's Go library does: the old dialect with one "raw" family for text and bytes, no
- * str8, no bin, no ext; integers in the shortest form, non-negative ones as unsigned.
+ * Writes msgpack exactly like Consul's Go library. This is the old dialect, with one "raw" family for strings and bytes
+ * and without str8, bin or ext. Integers use the shortest form, and non-negative ones are unsigned.
  */
 import { MsgpackRangeError } from './error.ts';
 
-/** Most messages fit; the buffer doubles from here. */
+/** Most messages fit into this size. The buffer doubles when it is full. */
 const initialBytes = 256;
 
 const fixMapMax = 15;
 const fixRawMax = 31;
-/** Up to this length a text is copied by hand; above it the native encoder wins. */
+/** Strings up to this length are copied in a loop. The native encoder is faster for longer ones. */
 const shortText = 24;
 
 export const int64Min = -(2n ** 63n);
@@ -31,12 +31,12 @@ export class MsgpackWriter {
     return this.#length;
   }
 
-  /** What was written. The writer may go on, but not into these bytes. */
+  /** Returns the bytes written so far. Later writes do not modify them. */
   bytes(): Uint8Array {
     return this.#buffer.subarray(0, this.#length);
   }
 
-  /** What was written; the writer begins anew, in another buffer. */
+  /** Returns the bytes written so far and restarts the writer with a new buffer. */
   take(): Uint8Array {
     const taken = this.bytes();
     this.#buffer = Buffer.allocUnsafe(this.#sizeHint);
@@ -88,7 +88,7 @@ export class MsgpackWriter {
     this.#length += 5;
   }
 
-  /** Text, in UTF-8. */
+  /** Writes a string as UTF-8. */
   str(value: string): void {
     if (value.length <= shortText && this.#shortAscii(value)) return;
     const length = Buffer.byteLength(value, 'utf8');
@@ -96,13 +96,13 @@ export class MsgpackWriter {
     this.#length += this.#buffer.write(value, this.#length, length, 'utf8');
   }
 
-  /** A string of bytes, one character a byte (`ByteString` of lib). */
+  /** Writes a string with one character per byte (`ByteString` in lib). */
   byteString(value: string): void {
     this.#rawHeader(value.length);
     this.#length += this.#buffer.write(value, this.#length, value.length, 'latin1');
   }
 
-  /** Bytes, in the same raw form as text; null is nil. */
+  /** Writes bytes in the same raw format as strings. null is written as nil. */
   raw(value: Uint8Array | null): void {
     if (value === null) {
       this.nil();
@@ -113,28 +113,28 @@ export class MsgpackWriter {
     this.#length += value.length;
   }
 
-  /** Announces that `count` values follow. */
+  /** Writes the header of an array with `count` values. */
   arrayHeader(count: number): void {
     if (count <= fixMapMax) this.#byte(0x90 | count);
     else if (count <= 0xffff) this.#marked(0xdc, count, 2);
     else this.#marked(0xdd, count, 4);
   }
 
-  /** Announces that `count` pairs of key and value follow. */
+  /** Writes the header of a map with `count` pairs. */
   mapHeader(count: number): void {
     if (count <= fixMapMax) this.#byte(0x80 | count);
     else if (count <= 0xffff) this.#marked(0xde, count, 2);
     else this.#marked(0xdf, count, 4);
   }
 
-  /** Appends what is msgpack already, as a cached record. */
+  /** Appends bytes that are already encoded, such as a cached record. */
   encoded(bytes: Uint8Array): void {
     this.#reserve(bytes.length);
     this.#buffer.set(bytes, this.#length);
     this.#length += bytes.length;
   }
 
-  /** Writes `value` if it is short and ASCII, which names and ids are; false when it is not. */
+  /** Writes a short string if it is ASCII, as names and IDs are. Returns false otherwise. */
   #shortAscii(value: string): boolean {
     this.#reserve(1 + shortText);
     const start = this.#length + 1;

@@ -1,10 +1,10 @@
 /**
- * Bytes that a person saved, to text. Editors and shells of Windows write a byte-order mark or UTF-16; both say what
- * they are and are read. Anything else that is not UTF-8 cannot be told from its bytes: it is refused, with the place.
+ * Decodes the bytes of a hand-written file. Windows editors and shells write a byte-order mark or UTF-16, and both are
+ * detected. Other encodings cannot be detected, so invalid UTF-8 is rejected with its position.
  */
 import { isUtf8 } from 'node:buffer';
 
-/** The text's message is for the user: what is wrong, where, and what to do. */
+/** An encoding error. Its message is for the user and gives the problem, the position and the fix. */
 export class TextError extends Error {
   constructor(message: string) {
     super(message);
@@ -17,7 +17,7 @@ const beginsWith = (bytes: Uint8Array, mark: readonly number[]): boolean => mark
 /** @throws TextError */
 export function decodeText(bytes: Uint8Array): string {
   const text = decode(bytes);
-  // Line ends of old Macs, which some spreadsheets still write: the whole text would be one line, and often a comment.
+  // Some spreadsheets still write classic Mac line endings. The file would be read as one line, often a comment.
   return text.includes('\r') && !text.includes('\n') ? text.replaceAll('\r', '\n') : text;
 }
 
@@ -29,7 +29,7 @@ function decode(bytes: Uint8Array): string {
   }
   if (beginsWith(bytes, [0xff, 0xfe])) return fromUtf16(buffer.subarray(2), false);
   if (beginsWith(bytes, [0xfe, 0xff])) return fromUtf16(buffer.subarray(2), true);
-  // Without a mark a text in UTF-16 still begins with a letter of ASCII, which has a zero beside it.
+  // UTF-16 without a byte-order mark still starts with an ASCII character, which has one zero byte.
   if (bytes.length > 1 && bytes.length % 2 === 0 && (bytes[0] === 0) !== (bytes[1] === 0)) {
     return fromUtf16(buffer, bytes[0] === 0);
   }

@@ -1,10 +1,11 @@
 /**
- * HCL version 1, the configuration language: `key = value`, blocks `service "web" { … }`, lists, heredocs, `#`, `//`
- * and block comments. As in the original, every object, whether block or assigned, becomes a list of objects, repeated
- * objects and lists are appended, and labels become nested keys: what a block means is the reader's business. Errors
- * begin `At LINE:COLUMN: `, like the original's.
+ * Parses HCL version 1: `key = value`, blocks such as `service "web" { … }`, lists, heredocs, and `#`, `//` and block
+ * comments. As in hashicorp/hcl, every block or assigned object becomes a list of objects, repeated objects and lists
+ * are appended, and labels become nested keys. The caller interprets the blocks. Errors start with `At LINE:COLUMN: `,
+ * as they do in hashicorp/hcl.
  *
- * No library: `js-hcl-parser` is the original compiled, 2 MB; the others read version 2, which refuses valid files.
+ * `js-hcl-parser` is the Go parser compiled to 2 MB of JavaScript. The other libraries parse version 2, which rejects
+ * valid version 1 files.
  */
 import { atOnce } from '../../interfaces/index.ts';
 import { type JsonFileOptions, parsingJsonFile } from '../go/json.ts';
@@ -33,25 +34,25 @@ export class HclError extends Error {
 }
 
 /**
- * @param places told where each value stands.
+ * @param positions receives the source position of each value.
  * @throws HclError
  */
 export function parseHcl(text: string, places?: TextPlaces): HclObject {
   return atOnce(new Parser(text, places).parsing());
 }
 
-/** Whether HCL 1 takes the text for JSON. */
+/** Returns whether HCL 1 parses the text as JSON. */
 export const isJsonInHcl = (text: string): boolean => /^\s*\{/.test(text);
 
 /**
- * A text in HCL, or in JSON as HCL 1 reads it: with commas behind the last element, and repeated keys joined.
+ * Parses HCL, or JSON as HCL 1 parses it: trailing commas are allowed and duplicate keys are merged.
  * @throws HclError, GoJsonError
  */
 export function parseHclOrJson(text: string, options: Omit<JsonFileOptions, 'trailingCommas'> = {}): unknown {
   return atOnce(parsingHclOrJson(text, options));
 }
 
-/** The same as work for turns: what makes a file long are the blocks and lists at its top. */
+/** The time-sliced form of {@link parseHclOrJson}. It yields within top-level blocks and lists. */
 export function parsingHclOrJson(
   text: string,
   options: Omit<JsonFileOptions, 'trailingCommas'> = {},
@@ -101,7 +102,7 @@ const punctuation: Readonly<Record<string, TokenKind>> = {
 class Scanner {
   readonly #text: string;
   #at: number;
-  /** Where the last name or number ended, and how many columns its scanner looked further. */
+  /** The end of the last name or number, and how many columns hashicorp/hcl looks ahead from there. */
   #looked = { from: -1, columns: 0 };
 
   constructor(text: string) {
@@ -114,7 +115,7 @@ class Scanner {
     const at = this.#at;
     const text = this.#text;
     const c = text[at];
-    // The original moves on by a column each time it looks for more of a name or number past the end.
+    // hashicorp/hcl advances one column each time it looks past the end for more of a name or number.
     if (c === undefined) {
       const end = this.#looked.from === at ? at + this.#looked.columns : at;
       return { kind: 'EOF', text: '', at: end, end };
@@ -171,7 +172,7 @@ class Scanner {
     }
   }
 
-  /** `${…}` is kept as it is, quotes inside it included. */
+  /** Scans a string literal. `${…}` is kept verbatim, including any quotes inside it. */
   #string(): string {
     const start = this.#at++;
     let result = '';
@@ -207,8 +208,8 @@ class Scanner {
   }
 
   /**
-   * `<<MARK` keeps the lines as they are, and the blanks before the closing mark after them. `<<-MARK` takes these
-   * blanks away from the beginning of all lines, or of none when one has less: an empty line is enough for that.
+   * Scans a heredoc. `<<MARK` keeps the lines unchanged and appends the indentation of the closing marker. `<<-MARK`
+   * strips that indentation from all lines, or from none if any line is indented less, even an empty one.
    */
   #heredoc(): string {
     const start = this.#at;
@@ -249,12 +250,12 @@ class Parser {
   readonly #scanner: Scanner;
   readonly #places: TextPlaces | undefined;
   #token: Token;
-  /** Where the last token that was taken ended. */
+  /** The end offset of the last consumed token. */
   #end = 0;
   #depth = 0;
 
   constructor(text: string, places?: TextPlaces) {
-    // As in the original: a text saved on Windows says the same as one that was not.
+    // Like hashicorp/hcl, normalize Windows line endings so that they do not affect values.
     const normalized = text.replaceAll('\r\n', '\n');
     places?.begin(normalized);
     this.#places = places;
@@ -279,7 +280,7 @@ class Parser {
     return token;
   }
 
-  /** Entries up to a closing brace or the end, which stays. */
+  /** Parses entries up to a closing brace or EOF, which is not consumed. */
   *#entries(): Generator<void, HclObject> {
     if (++this.#depth > depthMax) throw this.#error(`nested deeper than ${depthMax} levels`);
     const object = emptyObject();
@@ -306,7 +307,7 @@ class Parser {
       this.#advance();
       const { at, kind, text } = this.#token;
       const value = kind === 'LBRACK' ? yield* this.#list() : this.#value();
-      // The first value decides what a key is: a number behind a text is a text.
+      // The first value determines a key's type, so a number that follows a string becomes a string.
       const before = object[key.text];
       const isText = kind === 'NUMBER' && typeof before === 'string';
       if (before !== undefined && (typeof before === 'object') !== (typeof value === 'object')) {
@@ -336,7 +337,7 @@ class Parser {
     throw this.#error(`key '${key.text}' expected start of object ('{') or assignment ('=')`);
   }
 
-  /** Objects stand in lists. */
+  /** Wraps an object in a list, as HCL 1 does. */
   #listOf(object: HclObject, from: number): HclObject[] {
     const list = [object];
     this.#places?.note(list, 0, from, this.#end);
@@ -347,7 +348,7 @@ class Parser {
     this.#advance();
     const object = atOnce(this.#entries());
     if (!this.#is('RBRACE')) {
-      // At the end the original has looked once more.
+      // At EOF, hashicorp/hcl has advanced one more column.
       const at = this.#token.at + (this.#is('EOF') ? 1 : 0);
       throw this.#scanner.error(`object expected closing RBRACE got: ${this.#token.kind}`, at);
     }

@@ -1,14 +1,14 @@
 /**
- * HashiCorp's interpolation language, the part that prepared query templates have use for: text with `${…}` in it, and
- * inside these names, calls, whole numbers, texts, arithmetic and comparison. `$${` stands for `${` itself. A template
- * is parsed once and evaluated per query, in time linear in its length.
+ * Implements the subset of HashiCorp's interpolation language (HIL) that prepared query templates need. `${…}` can
+ * contain variables, calls, integers, strings, arithmetic and comparisons, and `$${` is a literal `${`. A template is
+ * parsed once and evaluated per query in linear time.
  *
- * No library on npm knows it.
+ * No npm library implements this language.
  */
 
-/** Longest accepted template, characters. */
+/** The maximum length of a template, in characters. */
 const templateMax = 16_384;
-/** Deepest nesting of parentheses, calls and texts inside expressions. */
+/** The maximum nesting depth of parentheses, calls and strings inside expressions. */
 const depthMax = 50;
 
 export class HilError extends Error {
@@ -20,18 +20,18 @@ export class HilError extends Error {
 
 type Value = string | number | boolean;
 
-/** What names and calls mean. */
+/** The variables and functions that a template can use. */
 export interface HilScope {
   readonly variables: Readonly<Record<string, string>>;
-  /** Functions of one whole number. */
+  /** Functions that take one integer. */
   readonly functions: Readonly<Record<string, (argument: number) => string>>;
 }
 
 type Evaluate = (scope: HilScope) => Value;
 
 /**
- * Parses `text`; the result renders it.
- * @throws HilError when it cannot be parsed; the result throws it for an unknown name or a value of the wrong kind.
+ * Compiles `text` to a function that renders it.
+ * @throws HilError on a syntax error. The returned function throws it for an unknown name or a type mismatch.
  */
 export function compileHil(text: string): (scope: HilScope) => string {
   if (text.length > templateMax) throw new HilError(`longer than ${templateMax} characters`);
@@ -62,7 +62,7 @@ class Parser {
     return this.#template(() => this.#at >= this.#text.length);
   }
 
-  /** Text and interpolations until `ends`; inside quotes backslashes escape. */
+  /** Parses text and interpolations until `ends` returns true. Backslash escapes apply only inside quotes. */
   #template(ends: () => boolean, quoted = false): Evaluate {
     const parts: (string | Evaluate)[] = [];
     let literal = '';

@@ -1,6 +1,6 @@
 /**
- * Characters that web pages, word processors and telephones put in place of the ones a person types. To a reader of
- * text they are letters like any others, or an error that nobody sees the cause of: here they get their names.
+ * Detects lookalike and invisible characters that web pages, word processors and phones substitute for ASCII. A parser
+ * would accept them as ordinary text or fail for no visible reason, so error messages name them.
  */
 
 type Kind = { readonly name: string; readonly instead: string };
@@ -22,7 +22,7 @@ const kinds: readonly (readonly [characters: string, kind: Kind])[] = [
   ['，', { name: 'a full-width comma', instead: 'type ,' }],
 ];
 
-/** Odd only where a reader stumbles over it: in texts it is a letter that people type. */
+/** A backtick is reported only if a parser fails on it, because it is a normal character inside strings. */
 const fence: Kind = { name: 'a mark of a web page or chat', instead: 'remove what they put around the text' };
 
 const byCharacter: ReadonlyMap<string, Kind> = new Map(
@@ -31,7 +31,7 @@ const byCharacter: ReadonlyMap<string, Kind> = new Map(
 
 const odd = new RegExp(`[${[...byCharacter.keys()].join('')}]`, 'u');
 
-/** What `character` is and what to type; undefined for an ordinary one. */
+/** Describes a lookalike character and its replacement. Returns undefined for an ordinary character. */
 export function describeOddCharacter(character: string): string | undefined {
   const kind = character === '`' ? fence : byCharacter.get(character);
   if (kind === undefined) return undefined;
@@ -39,13 +39,13 @@ export function describeOddCharacter(character: string): string | undefined {
   return `${kind.name} (U+${code}): ${kind.instead}`;
 }
 
-/** Index of the first odd character of `text` from `start` on, or -1. */
+/** Returns the index of the first lookalike character at or after `start`, or -1. */
 export function findOddCharacter(text: string, start = 0): number {
   const found = odd.exec(text.slice(start));
   return found === null ? -1 : start + found.index;
 }
 
-/** Whether `text` is what a person typed with quotes around it, and the quotes are typographic ones. */
+/** Returns whether `text` is enclosed in typographic quotes. */
 export function isOddlyQuoted(text: string): boolean {
   return /^[“”„‟″«»‘’‚‛′].*[“”„‟″«»‘’‚‛′"']$/su.test(text);
 }

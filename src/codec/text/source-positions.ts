@@ -1,6 +1,6 @@
 /**
- * Where each value of a text stands, beside the plain values that its reader returns: by the object or list that holds
- * the value, and its key there.
+ * Records the source position of each parsed value, separately from the plain values that the parser returns. A
+ * position is looked up by the containing object or list and the value's key.
  */
 import { WideMap } from '../../lib/index.ts';
 
@@ -10,13 +10,13 @@ export interface TextPlace {
   readonly column: number;
 }
 
-/** Begin and end of a value. */
+/** The start and end offsets of a value. */
 type Note = readonly [from: number, to: number];
 
-/** Beyond so many keys of an object they are looked up by an index. */
+/** An object with more keys than this gets an index for lookups. */
 const fewKeysMax = 32;
 
-/** A key that stands twice in one object, where only the last value counts. */
+/** A key that occurs twice in one object. Only its last value is used. */
 export interface RepeatedKey {
   readonly key: string;
   readonly first: TextPlace;
@@ -25,23 +25,23 @@ export interface RepeatedKey {
 
 export class TextPlaces {
   #text = '';
-  // Flat lists: a long file has a hundred thousand small objects, and hardly a place in it is ever asked for.
-  /** Of each list the begin and end of its elements, in their order. */
+  // Spans are stored in flat arrays, because a long file has 100,000 small objects and lookups are rare.
+  /** For each list, the start and end offsets of its elements, in order. */
   readonly #elements = new WideMap<object, number[]>();
-  /** Of each object key, begin and end of its values as they were noted. */
+  /** For each object, (key, start, end) triples in the order in which they were recorded. */
   readonly #values = new WideMap<object, (string | number)[]>();
-  /** Of objects with many keys: where the last note of each begins, for the first `upTo` items of the notes. */
+  /** For objects with many keys, the index of each key's last triple. It covers the first `upTo` array items. */
   readonly #indexes = new Map<object, { upTo: number; readonly byKey: Map<string | number, number> }>();
   readonly #repeated: { readonly key: string; readonly first: number; readonly last: number }[] = [];
-  /** Offsets at which lines begin; made when first asked for. */
+  /** The start offset of each line, computed lazily. */
   #lines: readonly number[] | undefined;
 
-  /** Its reader names the text that all offsets are in. */
+  /** Sets the text that all offsets refer to. The parser calls this first. */
   begin(text: string): void {
     this.#text = text;
   }
 
-  /** The value of `key` in `holder` stands at `from` and ends before `to`. */
+  /** Records that the value of `key` in `container` spans `from` to `to` (exclusive). */
   note(holder: object, key: string | number, from: number, to: number): void {
     if (typeof key === 'number') {
       let notes = this.#elements.get(holder);
@@ -55,13 +55,13 @@ export class TextPlaces {
     else notes.push(key, from, to);
   }
 
-  /** A value that `note` told of is replaced by one at `last`. */
+  /** Records that a duplicate key at offset `last` replaces an earlier value. */
   noteRepeated(holder: object, key: string, last: number): void {
     const first = this.#noteOf(holder, key);
     if (first !== undefined) this.#repeated.push({ key, first: first[0], last });
   }
 
-  /** What `note` told of one value holds for it in another holder, too. */
+  /** Copies the recorded span of a value to its key in another container. */
   carry(holder: object, key: string | number, other: object, otherKey: string | number): void {
     const note = this.#noteOf(holder, key);
     if (note !== undefined) this.note(other, otherKey, ...note);
@@ -72,7 +72,7 @@ export class TextPlaces {
     return note === undefined ? undefined : this.at(note[0]);
   }
 
-  /** The value as it is written; undefined when its place is not known. */
+  /** Returns the source text of a value, or undefined if its position was not recorded. */
   written(holder: object, key: string | number): string | undefined {
     const note = this.#noteOf(holder, key);
     return note === undefined ? undefined : this.#text.slice(...note).trim();
@@ -86,7 +86,7 @@ export class TextPlaces {
     }
     const notes = this.#values.get(holder);
     if (notes === undefined) return undefined;
-    // Keys are texts and places are numbers: one is never taken for the other.
+    // Keys are strings and offsets are numbers, so the search cannot confuse them.
     const at = notes.length <= 3 * fewKeysMax ? notes.lastIndexOf(key) : this.#indexOf(holder, notes, key);
     return at < 0 ? undefined : [notes[at + 1] as number, notes[at + 2] as number];
   }
@@ -122,8 +122,8 @@ function linesOf(text: string): readonly number[] {
 }
 
 /**
- * Puts `value` under `key`. What stands there already is joined with it when both are objects or lists, as HCL 1 does
- * and as a person means who writes a second `service` or `retry_join`. Of two single values the last counts.
+ * Stores `value` under `key`. If both the existing and the new value are objects or lists, they are merged, as HCL 1
+ * does and as a user expects from a second `service` or `retry_join`. Otherwise the last value wins.
  */
 export function join(
   holder: Record<string, unknown>,

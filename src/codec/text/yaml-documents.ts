@@ -1,13 +1,14 @@
 /**
- * The documents of a YAML text, in turns with other work. What makes a text long is a list in the outermost map of a
- * document: its elements are composed while the text goes on, and their tokens, ten times as large as the text, forgotten.
+ * Parses the documents of a YAML file in time slices. A long file is mostly a list in a document's top-level map. The
+ * finished elements of that list are composed during parsing, so that their tokens, which take ten times the memory of
+ * the text, can be released.
  */
 import { Composer, type CST, type Document, isMap, isSeq, Lexer, type ParsedNode, Parser, type YAMLError } from 'yaml';
 
 const options = { version: '1.2', merge: false, prettyErrors: false, uniqueKeys: true } as const;
-/** Read between two turns; far less than a millisecond. */
+/** The number of tokens between two yields. They take far less than a millisecond. */
 const tokensPerStep = 200;
-/** So many elements are worth to be composed for themselves. */
+/** The minimum number of elements that are worth composing as a batch. */
 const elementsMin = 50;
 
 export interface YamlDocument {
@@ -19,7 +20,7 @@ export function* parsingYamlDocuments(text: string): Generator<void, readonly Ya
   const parser = new Parser();
   const composer = new Composer(options);
   const composed: Document.Parsed[] = [];
-  /** One for each document, in their order; the last is of the one that goes on. */
+  /** One entry per document, in order. The last entry belongs to the document being parsed. */
   const elements = [new FinishedElements()];
   let hasDirectives = false;
   const compose = (token: CST.Token): void => {
@@ -31,7 +32,7 @@ export function* parsingYamlDocuments(text: string): Generator<void, readonly Ya
   for (const lexeme of new Lexer().lex(text)) {
     for (const token of parser.next(lexeme)) compose(token);
     if (++count % tokensPerStep !== 0) continue;
-    // Directives say what tags mean, and hold for a whole document.
+    // Directives define tags for a whole document, so its elements cannot be composed separately.
     if (!hasDirectives) elements.at(-1)!.takeFrom(parser.stack);
     yield;
   }
@@ -43,14 +44,14 @@ export function* parsingYamlDocuments(text: string): Generator<void, readonly Ya
 class FinishedElements {
   readonly #errors: YAMLError[] = [];
   readonly #warnings: YAMLError[] = [];
-  /** By the offset at which the rest of their list begins. */
+  /** The composed elements, keyed by the offset at which the rest of their list starts. */
   readonly #lists = new Map<number, { readonly from: number; readonly nodes: unknown[] }>();
 
-  /** @param stack what the parser is in, the outermost first. */
+  /** @param stack the parser's open tokens, outermost first. */
   takeFrom([document, map, list]: readonly CST.Token[]): void {
     if (document?.type !== 'document' || map?.type !== 'block-map' || list?.type !== 'block-seq') return;
     if (list.items.length < elementsMin || !isValue(map.items.at(-1)!)) return;
-    // The parser may add to the last two.
+    // The parser may still modify the last two items.
     const items = list.items.splice(0, list.items.length - 2);
     const composer = new Composer(options);
     const token: CST.Document = { type: 'document', offset: list.offset, start: [], value: { ...list, items } };
@@ -80,7 +81,7 @@ class FinishedElements {
   }
 }
 
-/** Whether what follows is the value of the entry, and of no type of its own. */
+/** Returns whether the next token is the entry's value and has no explicit tag. */
 const isValue = ({ sep = [] }: CST.BlockMap['items'][number]): boolean =>
   sep.some(({ type }) => type === 'map-value-ind') && !sep.some(({ type }) => type === 'tag');
 

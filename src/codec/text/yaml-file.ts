@@ -1,6 +1,6 @@
 /**
- * YAML 1.2 as people write it, every value with its place: several documents in a file, merge keys (`<<: *name`),
- * templates and quotes that came without what YAML needs around them are named instead of taken for something else.
+ * Parses hand-written YAML 1.2 and records the position of every value. It supports several documents per file and
+ * merge keys (`<<: *name`). Unquoted templates and typographic quotes are reported as errors instead of being misread.
  */
 import { isAlias, isCollection, isMap, isScalar, isSeq, type Node, Scalar, type YAMLMap } from 'yaml';
 import { atOnce } from '../../interfaces/index.ts';
@@ -10,9 +10,9 @@ import { parsingYamlDocuments, type YamlDocument } from './yaml-documents.ts';
 
 /** Deepest nesting of maps and lists. */
 const depthMax = 128;
-/** More than {@link depthMax}, as texts and comments may have brackets that nobody closes. */
+/** This limit is higher than {@link depthMax}, because strings and comments may contain unclosed brackets. */
 const bracketsMax = 400;
-/** Values that aliases may add, against the file that explodes. */
+/** The maximum number of values that aliases may add. It prevents a "billion laughs" expansion. */
 const aliasedValuesMax = 100_000;
 
 export class YamlFileError extends Error {
@@ -35,7 +35,7 @@ export function parseYamlFile(text: string, places: TextPlaces): unknown[] {
   return atOnce(parsingYamlFile(text, places));
 }
 
-/** The same as work for turns: what makes a file long are the lists at its top. */
+/** The time-sliced form of {@link parseYamlFile}. It yields within top-level lists. */
 export function* parsingYamlFile(text: string, places: TextPlaces): Generator<void, unknown[]> {
   places.begin(text);
   const fail = (message: string, at: number): YamlFileError => new YamlFileError(message, places.at(at));
@@ -58,8 +58,8 @@ export function* parsingYamlFile(text: string, places: TextPlaces): Generator<vo
 }
 
 /**
- * Where brackets, or lists begun in one line, are nested too deeply; -1 if nowhere. The library calls itself for each
- * level, and what is left of the stack then may be too little for Node.js, which ends the process.
+ * Returns the offset at which brackets, or lists opened on one line, are nested too deeply, or -1. The library recurses
+ * for each level and can leave so little stack that Node.js aborts the process.
  */
 function* findingTooDeep(text: string): Generator<void, number> {
   let brackets = 0;
@@ -80,7 +80,7 @@ function* findingTooDeep(text: string): Generator<void, number> {
   return -1;
 }
 
-/** The library's message, unless the line shows a cause that it cannot know of. */
+/** Returns the library's message, or a better one if the line has an unquoted template or a lookalike character. */
 function causeOf(text: string, message: string, at: number): string {
   const start = text.lastIndexOf('\n', at - 1) + 1;
   const end = text.indexOf('\n', at);
@@ -104,7 +104,7 @@ class Reader {
   readonly #fail: (message: string, at: number) => YamlFileError;
   readonly #anchors = new Map<string, Node>();
   #depth = 0;
-  /** Aliases that are being followed. */
+  /** The number of aliases that are currently being resolved. */
   #following = 0;
   #aliased = 0;
 
@@ -114,7 +114,7 @@ class Reader {
     this.#fail = fail;
   }
 
-  /** The value of a document, in turns for each element of the lists at its top. */
+  /** Reads the value of a document, yielding after each element of its top-level lists. */
   *reading(node: Node | null): Generator<void, unknown> {
     if (!isMap(node) || node.anchor !== undefined) return this.read(node);
     this.#depth++;
@@ -155,7 +155,7 @@ class Reader {
     return value;
   }
 
-  /** Quotes and blanks of a web page would become part of the text. */
+  /** Rejects typographic quotes and spaces around a plain scalar, which would become part of the string. */
   #requireOrdinary(text: string, at: number): void {
     if (isOddlyQuoted(text)) throw this.#fail(`${text} has ${describeOddCharacter(text[0]!)!}`, at);
     for (const [end, offset] of [
@@ -199,7 +199,7 @@ class Reader {
     return map;
   }
 
-  /** `{{ GetPrivateIP }}` is a map with a map for a key. */
+  /** YAML parses an unquoted `{{ GetPrivateIP }}` as a map whose key is a map. */
   #unreadableKey(node: YAMLMap, at: number): YamlFileError {
     const written = this.#text.slice(at, node.range?.[1]).trim();
     if (written.startsWith('{{')) return this.#fail(quoteTemplate(written), at);
@@ -209,11 +209,11 @@ class Reader {
   #keyOf(key: Node | null): string {
     const value = key === null ? '' : this.read(key);
     if (typeof value === 'string') return value;
-    // As written: 1.10 is no 1.1.
+    // Use the source text, so that the key 1.10 does not become 1.1.
     return this.#text.slice(key?.range?.[0], key?.range?.[1]).trim();
   }
 
-  /** What a merged map says counts where the map itself, or one merged before, says nothing. */
+  /** Applies a merge key. The map's own keys and those of earlier merges take precedence. */
   #merge(map: Record<string, unknown>, node: Node | null, at: number): void {
     const value = this.read(node);
     for (const source of Array.isArray(value) ? (value as unknown[]) : [value]) {
