@@ -1,15 +1,15 @@
 /**
- * Address templates: `{{ GetPrivateIP }}`, `{{ GetAllInterfaces | include "network" "10.0.0.0/8" | attr "address" }}`
- * (go-sockaddr's language), evaluated over a given list of interface addresses. A pipeline's value, a list of addresses
- * or a text, is the last argument of the next function.
+ * Evaluates go-sockaddr templates, such as `{{ GetPrivateIP }}` or `{{ GetAllInterfaces | include "network"
+ * "10.0.0.0/8" | attr "address" }}`, against a list of interface addresses. Each pipeline stage passes an address list
+ * or a string as the last argument of the next function.
  *
- * No library on npm knows this language.
+ * No npm library implements this language.
  */
 import { compileGoRegexp, GoRegexpError } from '../codec/index.ts';
 import type { InterfaceAddress } from '../model/index.ts';
 import { type Cidr, cidrContains, formatIp, ipBits, networkOf, parseCidr, parseIp } from './ip.ts';
 
-/** Longest template, characters. */
+/** The maximum length of a template, in characters. */
 const templateMax = 4096;
 
 export class TemplateError extends Error {
@@ -21,7 +21,7 @@ export class TemplateError extends Error {
 
 export interface TemplateHost {
   readonly interfaces: readonly InterfaceAddress[];
-  /** Name of the interface the default route leads through. */
+  /** The name of the default route's interface. */
   readonly defaultInterface?: string;
 }
 
@@ -185,7 +185,7 @@ function within(entry: InterfaceAddress, blocks: readonly Cidr[]): boolean {
 const forwardable = (entry: InterfaceAddress): boolean =>
   !entry.loopback && !within(entry, cidrs(linkLocalBlocks)) && !within(entry, cidrs(multicastBlocks));
 
-/** Up and forwardable; IPv4 before IPv6, the default interface first, small networks (long prefixes) last. */
+/** Keeps addresses that are up and forwardable, sorted by default interface, then IPv4 first, then network size. */
 function usable(entries: Addresses, host: TemplateHost): InterfaceAddress[] {
   const candidates = entries.filter((entry) => entry.up && forwardable(entry));
   return sorted(candidates, 'default,type,size', host, (reason) => new TemplateError(reason));
@@ -259,7 +259,7 @@ function selector(kind: string, parameter: string, wrong: Fail): (entry: Interfa
       return (entry) => entry.prefixLength === bits;
     }
     case 'port':
-      // addresses of interfaces have no port
+      // Interface addresses have no port.
       return () => false;
     default:
       throw wrong(`unknown selector ${JSON.stringify(kind)}`);
@@ -292,7 +292,7 @@ function sortRanks(key: string, host: TemplateHost): ((entry: InterfaceAddress) 
     case 'name':
       return (entry) => entry.name;
     case 'size':
-      // the size of the network: a longer prefix is smaller
+      // This is the size of the network, so a longer prefix is smaller.
       return (entry) => BigInt(ipBits(entry.family) - entry.prefixLength);
     case 'type':
       return (entry) => BigInt(entry.family);
@@ -317,7 +317,7 @@ function calculated(entry: InterfaceAddress, operation: string, operand: string,
     case 'address':
       return shifted(ip.value);
     case 'network': {
-      // a negative offset counts from the end of the network
+      // A negative offset counts from the end of the network.
       const network = networkOf(ip, entry.prefixLength).value;
       const addresses = 1n << BigInt(ipBits(entry.family) - entry.prefixLength);
       return shifted(amount < 0 ? network + addresses : network);

@@ -1,4 +1,4 @@
-/** From templates and words to the addresses the agent listens on, tells others and joins. */
+/** Resolves address settings and templates to the addresses that the agent binds, advertises and joins. */
 import { ipFamily } from '../model/index.ts';
 import { expandTemplate, TemplateError, type TemplateHost } from './address-templates.ts';
 import type { Config } from './config.ts';
@@ -20,7 +20,7 @@ export function buildAddresses(
   host: TemplateHost,
   warn: Warn,
 ): Config['addresses'] {
-  // A failing template leaves the choice to the bind address.
+  // If the template fails, the agent falls back to the bind address.
   const advertised = (key: AdvertiseKey): string | null => {
     const text = c[key];
     if (text === undefined) return null;
@@ -64,7 +64,7 @@ export function buildAddresses(
   };
 }
 
-/** The peer hides every reason behind "cannot be empty"; here it follows on a line of its own. */
+/** Consul reports every problem as "cannot be empty". This function adds the real reason on a second line. */
 function bindAddress(text: string, host: TemplateHost): string {
   const empty = (reason: string): ConfigError =>
     new ConfigError(

@@ -1,7 +1,8 @@
 import { mapping } from '../interfaces/index.ts';
 /**
- * Merged settings to the checked {@link Config}: address rules first, then the accumulated conversion errors, then the
- * services. The order is Consul's, because only the first failing rule is reported.
+ * Validates the merged settings and builds the {@link Config}. It checks the address rules first, then the collected
+ * conversion errors, then the services. This is Consul's order, which matters because only the first failure is
+ * reported.
  */
 import { frozenList, invariant } from '../lib/index.ts';
 import { metaProblem } from '../model/index.ts';
@@ -45,18 +46,18 @@ import {
 } from './validate.ts';
 
 export interface BuildInput {
-  /** What flags and files say. */
+  /** The settings from flags and files. */
   readonly given: RawConfig;
-  /** The same over the defaults. */
+  /** `given` merged over the defaults. */
   readonly merged: RawConfig;
   readonly devMode: boolean;
   readonly host: ConfigHost;
-  /** Knows where `given` was written. */
+  /** The source locations of the settings in `given`. */
   readonly origins: Origins;
   readonly warn: Warn;
 }
 
-/** The work of it, in turns for each definition. @throws ConfigError */
+/** Builds the config, yielding after each service or check definition. @throws ConfigError */
 export function* buildingConfig({ given, merged, devMode, host, origins, warn }: BuildInput): Generator<void, Config> {
   invariant(merged.datacenter !== undefined, 'the defaults are part of the merged settings');
   const c = withTlsBlock(withDeprecated(merged as FilledConfig, warn));
@@ -364,7 +365,7 @@ function deepFreeze<T>(value: T): T {
   if (typeof value !== 'object' || value === null || Object.isFrozen(value)) return value;
   if (Array.isArray(value)) frozenList(value);
   else Object.freeze(value);
-  // What long lists hold, definitions, is frozen already.
+  // Long lists stay unfrozen and are skipped. Their items, the definitions, are already frozen.
   if (Object.isFrozen(value)) for (const field of Object.values(value)) deepFreeze(field);
   return value;
 }

@@ -1,7 +1,7 @@
-/** `connect.ca_config`: the settings of the mesh's certificate authority, which the HTTP API calls by other names. */
+/** Translates `connect.ca_config`, the settings of the mesh CA, to the names that the HTTP API uses. */
 import type { FilledConfig } from './schema/defaults.ts';
 
-/** Settings that do something here. */
+/** The settings that Portolan supports. */
 const names = [
   'LeafCertTTL',
   'RotationPeriod',
@@ -14,20 +14,20 @@ const names = [
   'ClusterID',
 ] as const;
 
-/** Files have `leaf_cert_ttl`, or the name of the API in any letter case. */
+/** Files use either snake case (`leaf_cert_ttl`) or the API name in any letter case. */
 const nameOf = (key: string): string | undefined =>
   names.find((name) => name.toLowerCase() === key.replaceAll('_', '').toLowerCase());
 
 const isOwn = ({ connect }: FilledConfig): boolean => ['', 'consul'].includes(connect?.ca_provider ?? '');
 
-/** Under the names of the API. */
+/** Returns the supported settings under their API names. */
 export function caSettings(c: FilledConfig): Readonly<Record<string, unknown>> {
   if (!isOwn(c)) return {};
   const entries = Object.entries(c.connect?.ca_config ?? {});
   return Object.fromEntries(entries.flatMap(([key, value]) => [[nameOf(key) ?? '', value]]).filter(([key]) => key));
 }
 
-/** Settings that have no counterpart here; those of another provider go with it. */
+/** Returns the unsupported settings. Another provider gets its own warning, so its settings are not listed. */
 export function idleCaSettings(c: FilledConfig): readonly string[] {
   return isOwn(c) ? Object.keys(c.connect?.ca_config ?? {}).filter((key) => nameOf(key) === undefined) : [];
 }

@@ -1,4 +1,4 @@
-/** The agent's configuration after everything is merged, checked and filled in. Frozen; durations in milliseconds. */
+/** The agent's merged and validated configuration, with defaults applied. It is frozen, and durations are in ms. */
 import type { CheckDefinition, ServiceDefinition } from '../model/index.ts';
 import type { RegistratorConfig } from './registrator-config.ts';
 import type { WatchDefinition } from './service-definitions.ts';
@@ -13,12 +13,12 @@ export interface GossipConfig {
 }
 
 export interface Config {
-  /** `-dev`: one server in memory. */
+  /** `-dev`: a single in-memory server. */
   readonly devMode: boolean;
   /** null only with `-dev`. */
   readonly dataDir: string | null;
   readonly nodeName: string;
-  /** null = from the data directory or new. Not validated here. */
+  /** If null, the ID is read from the data directory or generated. It is not validated here. */
   readonly nodeId: string | null;
   readonly disableHostNodeId: boolean;
   readonly datacenter: string;
@@ -28,7 +28,7 @@ export interface Config {
   readonly addresses: {
     /** May be `0.0.0.0` or `::`. */
     readonly bind: string;
-    /** null = not given: the bind address if it is one, else to be detected. */
+    /** If null, the bind address is used if it is a specific address. Otherwise the address is detected. */
     readonly advertise: string | null;
     readonly advertiseIpv4: string | null;
     readonly advertiseIpv6: string | null;
@@ -37,7 +37,7 @@ export interface Config {
     readonly advertiseWanIpv4: string | null;
     readonly advertiseWanIpv6: string | null;
     readonly client: readonly string[];
-    /** IPs; http, https and grpc also `unix://path`. */
+    /** IP addresses. http, https and grpc also accept `unix://path`. */
     readonly dns: readonly string[];
     readonly http: readonly string[];
     readonly https: readonly string[];
@@ -47,7 +47,7 @@ export interface Config {
     /** Empty = all. */
     readonly serfLanAllowedCidrs: readonly string[];
     readonly serfWanAllowedCidrs: readonly string[];
-    /** As written; `lan`, `wan` and their families are filled in over these. */
+    /** The configured tagged addresses. The agent overwrites `lan`, `wan` and their IPv4 and IPv6 variants. */
     readonly tagged: Readonly<Record<string, string>>;
     readonly translateWan: boolean;
   };
@@ -77,7 +77,7 @@ export interface Config {
     readonly retryWan: readonly string[];
     readonly retryIntervalMs: number;
     readonly retryIntervalWanMs: number;
-    /** 0 = for ever. */
+    /** 0 = unlimited. */
     readonly retryMax: number;
     readonly retryMaxWan: number;
     readonly rejoinAfterLeave: boolean;
@@ -95,14 +95,14 @@ export interface Config {
     readonly bootstrapExpect: number;
     readonly protocol: number;
     readonly raftProtocol: number;
-    /** Period of autopilot's look at the servers. */
+    /** The interval of autopilot's server health check. */
     readonly healthIntervalMs: number;
     readonly coordinateUpdatePeriodMs: number;
     readonly sessionTtlMinMs: number;
     readonly configEntries: readonly unknown[];
     readonly centralServiceConfig: boolean;
   };
-  /** Multiplier already applied. */
+  /** The timeouts already include `raft_multiplier`. */
   readonly raft: {
     readonly heartbeatTimeoutMs: number;
     readonly electionTimeoutMs: number;
@@ -122,7 +122,7 @@ export interface Config {
     readonly raftMultiplier: number;
     readonly leaveDrainTimeMs: number;
     readonly rpcHoldTimeoutMs: number;
-    /** HTTP and DNS give the bytes of an answer again while it is the same. */
+    /** Enables the HTTP and DNS response caches. */
     readonly rememberAnswers: boolean;
   };
 
@@ -140,7 +140,7 @@ export interface Config {
     readonly httpMaxConnsPerClient: number;
     readonly httpsHandshakeTimeoutMs: number;
     readonly rpcHandshakeTimeoutMs: number;
-    /** Requests a second; -1 = no limit. */
+    /** Requests per second; -1 = no limit. */
     readonly rpcRate: number;
     readonly rpcMaxBurst: number;
     readonly rpcMaxConnsPerClient: number;
@@ -231,16 +231,16 @@ export interface Config {
       readonly replication: string;
       readonly master: string;
       readonly dns: string;
-      /** For definitions of files that name none. */
+      /** The token for services and checks from config files that specify none. */
       readonly fileRegistration: string;
-      /** For containers: name → token. Not in `registrator`, whose settings everybody may see. */
+      /** Container tokens by name. They are kept out of `registrator`, because those settings are public. */
       readonly containers: Readonly<Record<string, string>>;
     };
   };
   readonly connect: {
     readonly enabled: boolean;
     readonly caProvider: string;
-    /** For a new authority, under the names of the HTTP API; empty for another provider than our own. */
+    /** The initial CA settings, under their HTTP API names. It is empty unless the built-in provider is used. */
     readonly caConfig: Readonly<Record<string, unknown>>;
     readonly meshGatewayWanFederation: boolean;
   };
@@ -261,7 +261,7 @@ export interface Config {
   readonly registrator: RegistratorConfig;
 
   readonly log: {
-    /** As written: an unknown level is an error only when the agent starts ({@link logLevelProblem}). */
+    /** The level as configured. An unknown level is rejected only at agent startup ({@link logLevelProblem}). */
     readonly level: string;
     readonly json: boolean;
     readonly file: string;
@@ -290,7 +290,7 @@ export interface Config {
 
 const logLevels = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERR', 'ERROR'];
 
-/** The text for an unknown log level, or null. */
+/** Returns the error message for an unknown log level, or null. */
 export function logLevelProblem(level: string): string | null {
   if (logLevels.includes(level.toUpperCase())) return null;
   return `Invalid log level: ${level}. Valid log levels are: [${logLevels.join(' ')}]`;

@@ -1,6 +1,6 @@
 /**
- * Conversions (durations, ports, IPs, CIDRs) whose failures are collected and reported together, each under the key it
- * came from and with its place.
+ * Converts durations, ports, IPs and CIDRs. Failures are collected and reported together, each with its key and source
+ * location.
  */
 import { parseGoDurationMs } from '../codec/index.ts';
 import { multiErrorText } from '../lib/index.ts';
@@ -23,14 +23,14 @@ export class Problems {
   readonly #given: object;
   readonly #origins: Origins;
 
-  /** @param given the settings that somebody wrote; `origins` knows where. */
+  /** @param given the user's settings, whose source locations are in `origins`. */
   constructor(host: TemplateHost, given: object, origins: Origins) {
     this.#host = host;
     this.#given = given;
     this.#origins = origins;
   }
 
-  /** @param at the setting it is about: its path, or its key in the block that holds it. */
+  /** @param at the affected setting, as a path or as a key in its containing block. */
   add(problem: string, at: SettingAt = {}): void {
     const { holder, key } = at;
     const text =
@@ -47,7 +47,7 @@ export class Problems {
     if (this.#found.length > 0) throw new ConfigError(multiErrorText(this.#found));
   }
 
-  /** Milliseconds of a Go duration. */
+  /** Parses a Go duration to milliseconds. */
   durationMs(key: string, text: string, at: SettingAt = { key }): number {
     try {
       return parseGoDurationMs(text);
@@ -57,13 +57,13 @@ export class Problems {
     }
   }
 
-  /** 1 to 65535; -1 for a port that is switched off by any number that is not positive. */
+  /** Returns a port from 1 to 65535, or -1 if the port is disabled by a value of zero or less. */
   port(key: string, port: number): number {
     if (port > portMax) this.add(`${key}: invalid port: ${port}`, { key });
     return port <= 0 ? -1 : port;
   }
 
-  /** Words of a setting after its template; [] with a collected problem when the template fails. */
+  /** Expands a setting's template and splits it into words. On failure, records a problem and returns []. */
   words(key: string, text: string): string[] {
     try {
       return expandTemplate(text, this.#host)
@@ -76,7 +76,7 @@ export class Problems {
     }
   }
 
-  /** Addresses that must be IPs, or `unix://` paths where allowed. */
+  /** Returns a setting's addresses, which must be IPs or `unix://` paths. */
   addresses(key: string, text: string): string[] {
     return this.words(key, text).filter((word) => {
       if (word.startsWith('unix://') || ipFamily(word) !== 0) return true;
@@ -85,7 +85,7 @@ export class Problems {
     });
   }
 
-  /** At most one address; null when nothing is left of it. */
+  /** Returns a setting's single IP address, or null if it is empty or invalid. */
   oneAddress(key: string, text: string | undefined): string | null {
     if (text === undefined) return null;
     const words = this.words(key, text);

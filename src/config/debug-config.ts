@@ -1,13 +1,13 @@
 /**
- * The configuration for `/v1/agent/self`, under the names that Consul's agents have there, for the tools that read it;
- * secrets are replaced. `HTTPAllowedOrigins` and `Registrator` are Portolan's own.
+ * Renders the configuration for `/v1/agent/self` with secrets redacted. It uses Consul's field names, so that existing
+ * tools can read it. Only `HTTPAllowedOrigins` and `Registrator` are specific to Portolan.
  */
 import { formatGoDuration } from '../codec/index.ts';
 import { mapping } from '../interfaces/index.ts';
 import { hostPort, redactUrlPasswords } from '../lib/index.ts';
 import type { Config, GossipConfig } from './config.ts';
 
-/** What the agent has found out where the configuration left it open. */
+/** The values that the agent detects at run time if they are not configured. */
 export interface KnownAddresses {
   readonly nodeId: string;
   readonly advertise: string;
@@ -20,7 +20,7 @@ const hidden = 'hidden';
 const secret = /token|secret|password|authorization|accesskey|privatekey/i;
 const nsPerMs = 1e6;
 
-/** Empty secrets stay empty: that they are unset is no secret. Yields after each definition. */
+/** Builds the debug config, yielding after each definition. Empty secrets stay empty, to show that they are unset. */
 export function* debuggingConfig(
   config: Config,
   known: KnownAddresses,
@@ -244,7 +244,7 @@ function at(host: string, port: number): string {
   return `tcp://${hostPort(host, port)}`;
 }
 
-/** Where a front listens, if it does. */
+/** Returns the listen addresses of an API, or none if its port is disabled. */
 function listeners(hosts: readonly string[], port: number): readonly string[] {
   if (port <= 0) return [];
   return hosts.map((host) => (host.startsWith('unix:') ? host : at(host, port)));
@@ -254,7 +254,7 @@ function concealed(value: string): string {
   return value === '' ? '' : hidden;
 }
 
-/** Without the values of keys that are named like a secret, and without the credentials in join strings. */
+/** Redacts the values of keys that are named like a secret, and the credentials in join strings. */
 function sanitized(value: unknown): unknown {
   if (typeof value === 'string') return redactUrlPasswords(withoutCredentials(value));
   if (Array.isArray(value)) return value.map(sanitized);
@@ -269,7 +269,7 @@ function sanitized(value: unknown): unknown {
   );
 }
 
-/** `provider=aws … secret_access_key=x`. */
+/** Redacts the credentials in a cloud join string such as `provider=aws … secret_access_key=x`. */
 function withoutCredentials(text: string): string {
   if (!text.includes('provider=')) return text;
   return text.replaceAll(

@@ -1,4 +1,4 @@
-/** IP addresses as numbers: the arithmetic behind address templates and CIDR settings. */
+/** Represents IP addresses as numbers, for the arithmetic in address templates and CIDR settings. */
 import { ipFamily } from '../model/index.ts';
 
 export interface IpNumber {
@@ -8,7 +8,7 @@ export interface IpNumber {
 
 const bits = { 4: 32, 6: 128 } as const;
 
-/** undefined when the text is no IP literal. */
+/** Returns undefined if the text is not an IP literal. */
 export function parseIp(text: string): IpNumber | undefined {
   const family = ipFamily(text);
   if (family === 0) return undefined;
@@ -29,7 +29,7 @@ function ipv6Groups(text: string): number[] {
   });
 }
 
-/** The usual text: dotted, or IPv6 with the longest run of zeros shortened. */
+/** Formats an address as dotted IPv4, or as IPv6 with the longest run of zeros compressed. */
 export function formatIp({ family, value }: IpNumber): string {
   if (family === 4) return [24n, 16n, 8n, 0n].map((shift) => String((value >> shift) & 255n)).join('.');
   const groups = Array.from({ length: 8 }, (_, i) => ((value >> BigInt(112 - 16 * i)) & 65_535n).toString(16));
@@ -53,7 +53,7 @@ export interface Cidr {
   readonly prefixLength: number;
 }
 
-/** undefined when the text is no `address/bits`. */
+/** Returns undefined if the text is not of the form `address/bits`. */
 export function parseCidr(text: string): Cidr | undefined {
   const [, address, length] = /^([^/]+)\/(\d{1,3})$/.exec(text) ?? [];
   const ip = address === undefined ? undefined : parseIp(address);
@@ -66,7 +66,7 @@ export function cidrContains({ network, prefixLength }: Cidr, ip: IpNumber): boo
   return network.family === ip.family && networkOf(ip, prefixLength).value === network.value;
 }
 
-/** Bits of an address of this family. */
+/** Returns the number of bits in an address of this family. */
 export function ipBits(family: 4 | 6): number {
   return bits[family];
 }

@@ -5,8 +5,9 @@ import { defaults, devDefaults } from './schema/defaults.ts';
 import { agentKeys, type RawConfig } from './schema/keys.ts';
 import { ConfigError, merge } from './schema/schema.ts';
 /**
- * All sources to one configuration. Later wins: defaults, dev defaults, list flags, files in order, scalar and map
- * flags, `-hcl` fragments, `-hcl-env` fragments. Files come in already read; nothing here touches the system.
+ * Merges all sources into one configuration. From lowest to highest precedence they are: defaults, dev defaults, list
+ * flags, files in order, scalar and map flags, `-hcl` fragments and `-hcl-env` fragments. The caller reads the files,
+ * so this module does no I/O.
  */
 import { type AgentFlags, settingsOfFlags } from './sources/agent-flags.ts';
 import { type ConfigFile, type ConfigFormat, parsingConfigFile } from './sources/files.ts';
@@ -15,7 +16,7 @@ import type { ConfigHost } from './validate.ts';
 
 export interface ConfigInput {
   readonly flags: AgentFlags;
-  /** In the order in which they count. */
+  /** The files in order of increasing precedence. */
   readonly files: readonly (ConfigFile & { readonly format: ConfigFormat })[];
   /** The contents of the variables that `-hcl-env` names. */
   readonly environmentFragments?: readonly ConfigFile[];
@@ -24,18 +25,18 @@ export interface ConfigInput {
 
 export interface LoadedConfig {
   readonly config: Config;
-  /** For the log, or the error stream of `validate`. */
+  /** Warnings for the log, or for the stderr of `validate`. */
   readonly warnings: readonly string[];
-  /** Where a setting was written, by its path like `services[2]`; "" for one that no file has. */
+  /** Returns the source location of a setting path such as `services[2]`, or "" if no file sets it. */
   readonly placeOf: (key: string) => string;
 }
 
-/** @throws ConfigError with the text for the user. */
+/** @throws ConfigError with a message for the user. */
 export function loadConfig(input: ConfigInput): LoadedConfig {
   return atOnce(loadingConfig(input));
 }
 
-/** The same as work for turns: thousands of services take their time. */
+/** The time-sliced form of {@link loadConfig}, because loading thousands of services would block the event loop. */
 export function* loadingConfig({
   flags,
   files,
@@ -78,7 +79,7 @@ export function* loadingConfig({
   }
 }
 
-/** The same complaint with the place of the setting that it is about. */
+/** Returns the error with the source location of its setting appended. */
 export function withPlace(error: ConfigError, placeOf: LoadedConfig['placeOf']): ConfigError {
   const place = error.key === undefined ? '' : placeOf(error.key);
   return place === '' ? error : new ConfigError(`${error.message}\n  ${place}`);

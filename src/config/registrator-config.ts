@@ -1,8 +1,8 @@
-/** The container registrator's part of the configuration: block `registrator`, flags `-registrator`, `-docker-host`. */
+/** The registrator's configuration: the `registrator` block and the `-registrator` and `-docker-host` flags. */
 import type { RawRegistrator } from './schema/keys.ts';
 import { ConfigError } from './schema/schema.ts';
 
-/** Period of the full reconciliation, Go duration. */
+/** The default interval of the full reconciliation, as a Go duration. */
 const resyncDefault = '60s';
 /** Five starts in five minutes are a restart loop. */
 const flapCountDefault = 5;
@@ -15,58 +15,58 @@ const checkTargets = ['service', 'container', 'loopback'] as const;
 const statuses = ['passing', 'warning', 'critical'] as const;
 
 export interface RegistratorConfig {
-  /** `auto`: on when a Docker engine answers. Default: `auto` with `-dev`, else false. */
+  /** `auto` enables the registrator if an engine responds. The default is `auto` with `-dev`, otherwise false. */
   readonly enabled: boolean | 'auto';
-  /** Engine endpoints, `unix:///var/run/docker.sock`; empty = `DOCKER_HOST` or the usual places. */
+  /** Engine endpoints such as `unix:///var/run/docker.sock`. If empty, `DOCKER_HOST` or the usual sockets are used. */
   readonly dockerHosts: readonly string[];
-  /** Address of every service; "" = the agent's advertised one. */
+  /** The address of every service. If "", the agent's advertise address is used. */
   readonly ip: string;
-  /** Container address and port instead of the published ones. */
+  /** Registers the container's address and port instead of the published ones. */
   readonly internal: boolean;
-  /** Only ports that a name label or variable applies to. */
+  /** Registers only ports that have a service name label or environment variable. */
   readonly explicit: boolean;
   /** Label that holds the address; "" = none. */
   readonly useIpFromLabel: string;
-  /** Template of tags for every service. */
+  /** A template of tags to add to every service. */
   readonly tags: string;
-  /** Meta for every service: key → template. */
+  /** Metadata to add to every service. The values are templates. */
   readonly meta: Readonly<Record<string, string>>;
   readonly deregister: (typeof deregisterModes)[number];
-  /** How long an ended container's services stay, critical, before they are removed; 0 = not at all. */
+  /** How long an exited container's services stay registered as critical. 0 removes them immediately. */
   readonly keepCriticalMs: number;
   readonly resyncMs: number;
-  /** Also removes what gliderlabs/registrator left behind: services of its ID form with this host's name. */
+  /** Also removes stale gliderlabs/registrator services, recognized by their ID format and this host's name. */
   readonly cleanup: boolean;
   /** Networks in order of preference for container addresses. */
   readonly networks: readonly string[];
-  /** When a name gets `-<port>`. */
+  /** When `-<port>` is appended to a service name. */
   readonly naming: (typeof namings)[number];
-  /** Where the default name comes from; `orchestrator` is whichever there is. */
+  /** The source of the default service name. `orchestrator` uses whichever orchestrator manages the container. */
   readonly nameFrom: (typeof nameSources)[number];
   readonly labelNamespace: string;
-  /** Container names, `*` is any text; empty `include` = all. */
+  /** Container name patterns, where `*` matches anything. An empty `include` matches all containers. */
   readonly include: readonly string[];
   readonly exclude: readonly string[];
-  /** `key`, `key=value`, `key!=value`, `!key`, `key in (a,b)`, separated by commas; all must hold. */
+  /** Comma-separated terms that must all match: `key`, `key=value`, `key!=value`, `!key` or `key in (a,b)`. */
   readonly labelSelector: string;
   /** Registers ports bound to loopback, too. */
   readonly loopback: boolean;
   readonly checkTarget: (typeof checkTargets)[number];
-  /** Status while a container's HEALTHCHECK has not decided. */
+  /** The check status while a container's HEALTHCHECK is still starting. */
   readonly healthStarting: (typeof statuses)[number];
   readonly delayUntilHealthy: boolean;
-  /** Deregisters at the terminating signal, not at the end of the container. */
+  /** Deregisters when the container receives its stop signal instead of when it exits. */
   readonly deregisterOnStop: boolean;
   readonly autoMeta: boolean;
   /** Leaves the services registered when the agent stops. */
   readonly leaveServices: boolean;
   readonly flapCount: number;
   readonly flapWindowMs: number;
-  /** First part of every service ID; "" = the host name. */
+  /** The first segment of every service ID. If "", the host name is used. */
   readonly hostname: string;
 }
 
-/** Fills in the defaults. `durationMs` notes bad durations under the key it is given. */
+/** Applies the defaults. `durationMs` records an invalid duration under the given key. */
 export function registratorConfig(
   raw: RawRegistrator,
   devMode: boolean,

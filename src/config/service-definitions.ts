@@ -1,6 +1,6 @@
 /**
- * Services, checks and watches as files write them (snake_case, Go durations) to the definitions the agent works with.
- * Defaults that depend on the agent are filled in when they are registered.
+ * Converts the services, checks and watches of config files (snake_case, Go durations) to the agent's definitions.
+ * Defaults that depend on the agent are applied at registration.
  */
 import {
   type CheckDefinition,
@@ -15,18 +15,17 @@ import type { Problems } from './conversions.ts';
 import type { RawCheck, RawProxy, RawService, RawSidecar, RawWatch } from './schema/keys.ts';
 import { ConfigError, type Warn } from './schema/schema.ts';
 
-/** Kinds the peer knows; any other text means a typical service. */
+/** The kinds that Consul supports. Any other value means a typical service. */
 const serviceKinds = new Set(['connect-proxy', 'mesh-gateway', 'terminating-gateway', 'ingress-gateway']);
-/** What can be watched. */
 export const watchTypes = ['key', 'keyprefix', 'services', 'nodes', 'service', 'checks', 'event'] as const;
 export type WatchType = (typeof watchTypes)[number];
 const watchHttpTimeoutDefault = '10s';
-/** Of the two weights, the one that is not given. */
+/** The default for a weight if only the other weight is given. */
 const weightDefault = 1;
 
 export type WatchHandler =
   | { readonly kind: 'script'; readonly args: readonly string[] }
-  /** Deprecated `handler`: a line for the shell. */
+  /** The deprecated `handler` key, which is a shell command line. */
   | { readonly kind: 'shell'; readonly command: string }
   | {
       readonly kind: 'http';
@@ -52,7 +51,7 @@ export interface WatchDefinition {
   readonly handler: WatchHandler;
 }
 
-/** An object without the fields that are undefined. */
+/** Copies an object without its undefined fields. */
 function compact<T extends object>(fields: { readonly [K in keyof T]: T[K] | undefined }): T {
   const given: Partial<T> = {};
   for (const key in fields) if (fields[key] !== undefined) given[key] = fields[key];
@@ -102,7 +101,7 @@ export function checkDefinition(raw: RawCheck, problems: Problems): CheckDefinit
   });
 }
 
-/** The peer takes a service of any other kind for a typical one, which is seldom what was meant. */
+/** Warns about unknown kinds. Consul treats them as a typical service, which is rarely intended. */
 export function* warningOfKinds(services: readonly RawService[], warn: Warn): Generator<void, void> {
   for (const [index, { kind = '', name = '' }] of services.entries()) {
     yield;
@@ -213,8 +212,8 @@ function proxyDefinition(raw: RawProxy): ConnectProxyConfig {
 }
 
 /**
- * The rules that come after the accumulated errors: each service for itself, then ids over all files. Wrong checks
- * are reported when they are registered, as the peer does.
+ * Validates each service, and then that IDs are unique across all files. It runs after the collected conversion errors.
+ * As in Consul, invalid checks are reported only at registration.
  * @throws ConfigError
  */
 export function* requiringSoundDefinitions(

@@ -1,4 +1,4 @@
-/** What must hold of a configuration as a whole, and what is allowed but risky. */
+/** Validates the configuration as a whole, and warns about settings that are allowed but risky. */
 import { hostPort } from '../lib/index.ts';
 import { ipFamily, isAnyAddress, nodeNameDnsProblem } from '../model/index.ts';
 import type { TemplateHost } from './address-templates.ts';
@@ -7,12 +7,12 @@ import type { Problems } from './conversions.ts';
 import type { FilledConfig } from './schema/defaults.ts';
 import { ConfigError, type Warn } from './schema/schema.ts';
 
-/** What the configuration needs to know about the machine. */
+/** The facts about the host that the configuration depends on. */
 export interface ConfigHost extends TemplateHost {
   readonly hostname: string;
-  /** Most open files of the process; checked against `limits.http_max_conns_per_client` when given. */
+  /** The process's open file limit. If given, `limits.http_max_conns_per_client` is checked against it. */
   readonly fileDescriptorMax?: number;
-  /** Whether a path exists and is no directory; for `data_dir`. */
+  /** Returns whether a path exists and is not a directory. It is used to validate `data_dir`. */
   readonly isOtherThanDirectory?: (path: string) => boolean;
 }
 
@@ -147,7 +147,7 @@ export function requireSoundNames(c: FilledConfig, datacenter: string): void {
   }
 }
 
-/** A server that waits for gateways would never see another datacenter, which is not noticed before it is needed. */
+/** Rejects federation through mesh gateways. The server would silently fail to reach any other datacenter. */
 export function refuseGatewayFederation({ server, connect }: FilledConfig): void {
   if (!server || connect?.enable_mesh_gateway_wan_federation !== true) return;
   throw new ConfigError(
@@ -158,7 +158,7 @@ export function refuseGatewayFederation({ server, connect }: FilledConfig): void
   );
 }
 
-/** Go's strict base64; the length of the key is checked when it is used. */
+/** Validates the key as Go's strict base64. Its length is checked when it is used. */
 export function requireBase64(key: string): void {
   const bad = /[^A-Za-z0-9+/]/.exec(key.replace(/={0,2}$/, ''))?.index ?? (key.length % 4 === 0 ? -1 : key.length);
   if (bad >= 0) throw new ConfigError(`encrypt has invalid key: illegal base64 data at input byte ${bad}`, 'encrypt');

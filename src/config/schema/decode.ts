@@ -1,8 +1,7 @@
 /**
- * From what a file says to what the settings are, driven by tables of keys: types are strict, keys match in any case,
- * unknown keys are errors, a list of one element counts as the element, because HCL cannot say it otherwise, and a
- * block that stands several times counts each time. Error texts are Consul's; the place and what to write instead
- * follow on a line of their own.
+ * Decodes a parsed file into settings according to a key schema. Types are strict, keys are case-insensitive and
+ * unknown keys are errors. A one-element list is accepted as its element, because HCL cannot distinguish them, and
+ * repeated blocks are merged. Error messages are Consul's, followed by a line with the position and a suggested fix.
  */
 import type { TextPlaces } from '../../codec/index.ts';
 import { atOnce } from '../../interfaces/index.ts';
@@ -11,30 +10,30 @@ import type { Origins, SettingsText } from '../sources/source-locations.ts';
 import { likelyKey, remedyFor } from '../sources/typo-hints.ts';
 import { ConfigError, mergeValues, type Raw, type Schema, type Spec } from './schema.ts';
 
-/** Another spelling of some keys, lowercase → key; it holds below every path that ends in `within`. */
+/** Maps the lower-case alternative spelling of a key to the key. */
 export type Aliases = Readonly<Record<string, string>>;
 
 export interface DecodeOptions {
-  /** For the messages. */
+  /** The file path, for error messages. */
   readonly path: string;
   readonly places: TextPlaces;
-  /** Whether the text has several lines, so that a place in it says something. */
+  /** Whether the text has several lines, so that positions are worth reporting. */
   readonly hasLines: boolean;
   /** Extra spellings inside check definitions. */
   readonly checkAliases: Aliases;
   readonly format: 'json' | 'hcl' | 'yaml';
-  /** Told where the settings that come out were written. */
+  /** Receives the source location of each decoded setting. */
   readonly origins: Origins;
-  /** What is to be said of a key that the table does not have; `isNamed`: a key `name` stands beside it. */
+  /** Returns a hint for an unknown key. `isNamed` is true if the same object has a `name` key. */
   readonly wordOn: (path: string, isNamed: boolean) => string | undefined;
 }
 
-/** Beyond so many unknown keys the file is of another kind, and what each may have meant helps nobody. */
+/** A file with more unknown keys than this is probably not an agent config, so further keys get no hints. */
 const explainedKeysMax = 100;
 
 /**
- * The work of it, in turns for each element of the lists at the top.
- * @throws ConfigError listing every wrong type, or else every unknown key.
+ * Decodes `value`, yielding after each element of its top-level lists.
+ * @throws ConfigError listing every type mismatch or, if there is none, every unknown key.
  */
 export function* decoding<const S extends Schema>(
   schema: S,
@@ -47,7 +46,7 @@ export function* decoding<const S extends Schema>(
   return raw as Raw<S>;
 }
 
-/** What holds a value: an object or a list. */
+/** An object or a list that contains a value. */
 type Holder = Readonly<Record<string | number, unknown>>;
 type Blocks = Extract<Spec, { readonly blocks: Schema }>;
 type DecodeItem = (list: Holder, index: number, path: string) => unknown;
@@ -73,7 +72,7 @@ class Decoder {
     if (this.#unknown.length > 0) throw new ConfigError(`failed to parse ${path}: ${multiErrorText(this.#unknown)}`);
   }
 
-  /** The value of `key` in `holder` as a block; several objects count as one, field by field. */
+  /** Decodes the value of `key` as a block. Several objects are merged field by field. */
   block(schema: Schema, holder: Holder, key: string | number, path: string): unknown {
     const value = holder[key];
     const sources = Array.isArray(value) ? (value as unknown[]) : [value];
@@ -88,7 +87,7 @@ class Decoder {
     );
   }
 
-  /** The fields of one object, in turns for each element of its lists of blocks. */
+  /** Decodes the fields of one object, yielding after each element of its block lists. */
   *fields(schema: Schema, source: Holder, path: string): Generator<void, unknown> {
     const result: Record<string, unknown> = {};
     this.#noteAll(result, source);
@@ -102,7 +101,7 @@ class Decoder {
           ? yield* this.#blocks(spec, source, key, at)
           : this.#value(spec, source, key, at);
       if (decoded === undefined) continue;
-      // The same key in another letter case.
+      // The same key may already have occurred in another letter case.
       const before = result[known];
       result[known] = before === undefined ? decoded : mergeValues(spec, [before, decoded], this.#options.origins);
       if (known !== key || before !== undefined) this.#noteOrigin(result, known, source, key);
@@ -110,7 +109,7 @@ class Decoder {
     return result;
   }
 
-  /** The key as the table has it; undefined, and told, when it has none, and where nothing is set. */
+  /** Returns the schema's name for `key`. Returns undefined for a null value or an unknown key, which it records. */
   #knownKey(schema: Schema, source: Holder, key: string, path: string): string | undefined {
     const known = this.#keyOf(schema, key);
     if (known === undefined) {
@@ -168,7 +167,7 @@ class Decoder {
     if (spec === 'float' && typeof value === 'number') return value;
     if (spec === 'int' && typeof value === 'number') return Math.trunc(value);
     if (this.#options.format === 'yaml') {
-      // In YAML the reader of a value decides what it is: a version 1.20 is the text "1.20", and `yes` is true.
+      // In YAML the expected type decides: a version 1.20 is the string "1.20", and `yes` is true.
       const written = this.#options.places.written(holder, key) ?? '';
       if (spec === 'string' && typeof value !== 'object') return written;
       if (spec === 'bool' && /^(?:yes|on)$/i.test(written)) return true;
@@ -185,7 +184,7 @@ class Decoder {
   *#listing(holder: Holder, key: string | number, path: string, item: DecodeItem): Generator<void, unknown> {
     const value = holder[key];
     if (Array.isArray(value) || isObject(value)) {
-      // A block that stands alone is a list of one.
+      // A single block is treated as a one-element list.
       const list = (Array.isArray(value) ? value : [value]) as readonly unknown[];
       const result: unknown[] = [];
       this.#noteAll(result, list);
@@ -228,7 +227,7 @@ class Decoder {
     return map;
   }
 
-  /** A value that the table says nothing about. */
+  /** Decodes a free-form value, which has no schema. */
   #free(value: unknown): unknown {
     return this.#options.format === 'hcl' ? unwrapBlocks(value) : plain(value);
   }
@@ -284,7 +283,7 @@ class Decoder {
   }
 }
 
-/** The place and what to do about it, on a line of their own. */
+/** Formats the position and the suggested fix as a separate line. */
 function remark(indent: string, place: string, remedy = ''): string {
   const text = [place, remedy].filter((part) => part !== '').join(': ');
   return text === '' ? '' : `\n${indent}  ${text}`;
@@ -293,14 +292,14 @@ function remark(indent: string, place: string, remedy = ''): string {
 const isObject = (value: unknown): value is Holder =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** The value with ordinary objects, whatever prototypes the parsers gave theirs. */
+/** Deep-copies a value into ordinary objects, regardless of the prototypes that the parser used. */
 function plain(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(plain);
   if (!isObject(value)) return value;
   return Object.fromEntries(Object.entries(value).map(([key, field]) => [key, plain(field)]));
 }
 
-/** Free-form values of HCL: a list of one object was most likely a block. */
+/** Unwraps one-object lists in a free-form HCL value, because they were most likely written as blocks. */
 function unwrapBlocks(value: unknown): unknown {
   if (Array.isArray(value)) {
     return value.length === 1 && isObject(value[0]) ? unwrapBlocks(value[0]) : value.map(unwrapBlocks);

@@ -1,4 +1,4 @@
-/** The table of defaults, and what `-dev` lays over it. */
+/** The default settings and the `-dev` overrides. */
 import type { RawConfig } from './keys.ts';
 
 export const defaults = {
@@ -137,7 +137,7 @@ export const defaults = {
   },
 } as const satisfies RawConfig;
 
-/** `RawConfig` in which the keys of the table of defaults are always there. */
+/** A `RawConfig` in which every key that has a default is present. */
 type Filled<R, D> = R & {
   readonly [K in keyof D & keyof R]-?: D[K] extends Readonly<Record<string, unknown>>
     ? Filled<NonNullable<R[K]>, D[K]>
@@ -164,13 +164,13 @@ export const devDefaults: RawConfig = {
   gossip_wan: devGossip,
 };
 
-/** Raft's own times at multiplier 1, ms. */
+/** Raft's timeouts at multiplier 1, in ms. */
 export const raftTimesMs = { heartbeatTimeout: 1000, electionTimeout: 1000, leaderLeaseTimeout: 500 } as const;
-/** With `-dev` an election takes no time that a person notices, ms. */
+/** Raft's timeouts with `-dev`, in ms. They are short enough that an election is not noticeable. */
 export const raftTimesDevMs = { heartbeatTimeout: 35, electionTimeout: 52, leaderLeaseTimeout: 20 } as const;
-/** Period of autopilot's look at the servers, ms. */
+/** The interval of autopilot's server health check, in ms. */
 export const serverHealthIntervalMs = 2000;
 export const serverHealthIntervalDevMs = 10;
-/** Period in which a server applies collected coordinates, ms. */
+/** The interval at which a server applies batched coordinate updates, in ms. */
 export const coordinateUpdatePeriodMs = 5000;
 export const coordinateUpdatePeriodDevMs = 100;

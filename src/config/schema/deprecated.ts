@@ -1,8 +1,8 @@
-/** Keys that are still heard though they have a successor, and those that only Consul Enterprise acts on. */
+/** Handles deprecated keys that are still supported, and keys that only Consul Enterprise supports. */
 import { defaults, type FilledConfig } from './defaults.ts';
 import { ConfigError, type Warn } from './schema.ts';
 
-/** The old homes of the `acl` block; what is set in the new home wins. */
+/** Maps the legacy top-level ACL keys into the `acl` block. Values set in the block take precedence. */
 export function withDeprecated(c: FilledConfig, warn: Warn): FilledConfig {
   if (c.acl_enforce_version_8 !== undefined) {
     warn('config key "acl_enforce_version_8" is deprecated and should be removed', 'acl_enforce_version_8');

@@ -1,10 +1,9 @@
 /**
- * What each key of a configuration file does, for the manual (`docs/configuration.md`), in the manual's order. A test
- * holds that it names the keys of `keys.ts`, no more and no fewer. Keys without effect need no words here: those in
- * `unsupported.ts` stand for them.
+ * Describes each configuration key for `docs/configuration.md`, in the manual's order. A test checks that the keys
+ * match those of `keys.ts` exactly. Keys that have no effect are described in `unsupported.ts` instead.
  */
 
-/** A heading of the manual, and under it: key → sentence. `LISTENER` is any of the four in the block `tls`. */
+/** Maps a manual heading to its keys and their descriptions. `LISTENER` is any of the four blocks under `tls`. */
 export type KeyHelp = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
 export const agentKeyHelp: KeyHelp = {

@@ -1,6 +1,6 @@
 /**
- * Every key a configuration file may have: those that do something, the deprecated ones, those of newer versions, the
- * Enterprise ones that only warn, and those that are accepted and overwritten.
+ * The schema of every key that a configuration file may contain. It includes deprecated keys, keys of newer Consul
+ * versions, Enterprise keys that only cause a warning, and keys that are accepted but overwritten.
  */
 import type { Raw, Schema } from './schema.ts';
 
@@ -43,7 +43,7 @@ const checkKeys = {
   deregister_critical_service_after: 'string',
 } as const satisfies Schema;
 
-/** The only spellings besides snake_case, and only inside checks. */
+/** The only accepted spellings other than snake_case. They apply only inside checks. */
 export const checkAliases: Readonly<Record<string, string>> = {
   serviceid: 'service_id',
   scriptargs: 'args',
@@ -134,7 +134,7 @@ const watchKeys = {
   },
 } as const satisfies Schema;
 
-/** Portolan's own block: the container registrator inside the agent. */
+/** The block for the built-in registrator, which is specific to Portolan. */
 const registratorKeys = {
   enabled: 'bool',
   docker_hosts: 'strings',
@@ -168,7 +168,7 @@ const registratorKeys = {
   tokens: 'map',
 } as const satisfies Schema;
 
-/** Of one listener, in the block `tls` of newer versions. */
+/** The settings of one listener in the `tls` block of newer Consul versions. */
 const tlsKeys = {
   ca_file: 'string',
   ca_path: 'string',
@@ -463,7 +463,7 @@ export const agentKeys = {
   },
   snapshot_agent: 'any',
   registrator: { block: registratorKeys },
-  // of newer versions
+  // keys of newer Consul versions
   ui_config: {
     block: {
       enabled: 'bool',
@@ -505,7 +505,7 @@ export const agentKeys = {
   use_streaming_backend: 'bool',
   version_metadata: 'string',
   xds: 'any',
-  // deprecated, still heard
+  // deprecated but still supported
   acl_datacenter: 'string',
   acl_agent_master_token: 'string',
   acl_agent_token: 'string',
@@ -518,7 +518,7 @@ export const agentKeys = {
   acl_token: 'string',
   enable_acl_replication: 'bool',
   acl_enforce_version_8: 'bool',
-  // accepted, and overwritten by what the agent knows itself
+  // accepted, but overwritten by the agent's internal values
   ae_interval: 'string',
   check_reap_interval: 'string',
   check_deregister_interval_min: 'string',

@@ -1,13 +1,13 @@
 import type { Origins } from '../sources/source-locations.ts';
 /**
- * Keys that newer versions have put in the place of others: taken over where they say the same. Where they say what
- * this version cannot do and passing over them would leave a door open, they are refused with the key to use.
+ * Maps the keys of newer Consul versions to their older equivalents. A setting that has no equivalent and would be
+ * unsafe to ignore is rejected, and the error names the key to use instead.
  */
 import type { FilledConfig } from './defaults.ts';
 import type { RawConfig, RawTls } from './keys.ts';
 import { ConfigError } from './schema.ts';
 
-/** Newer key → the one that says the same here. */
+/** Pairs of a newer key and its equivalent in this version. */
 const successors: readonly (readonly [newer: string, older: string])[] = [
   ['ui_config.enabled', 'ui'],
   ['ui_config.dir', 'ui_dir'],
@@ -17,8 +17,8 @@ const successors: readonly (readonly [newer: string, older: string])[] = [
 ];
 
 /**
- * Moves what stands under newer keys of one file, so that files and flags win over each other in the usual order. `raw`
- * is changed: nobody else has it yet.
+ * Moves the values of newer keys to their older equivalents. It runs per file, so that the usual precedence of files
+ * and flags applies. It mutates `raw`, which is not shared yet.
  */
 export function takeOver(raw: RawConfig, origins: Origins): RawConfig {
   const holderOf = (path: readonly string[]): Record<string, unknown> | undefined =>
@@ -36,10 +36,10 @@ export function takeOver(raw: RawConfig, origins: Origins): RawConfig {
   return raw;
 }
 
-/** Settings of the block `tls` that all listeners share here. */
+/** The `tls` settings that must be the same for all listeners in this version. */
 const shared = ['ca_file', 'ca_path', 'cert_file', 'key_file', 'tls_min_version', 'tls_cipher_suites'] as const;
 
-/** The block `tls` in the place of the old keys at the top. @throws ConfigError */
+/** Maps the `tls` block onto the older top-level keys. @throws ConfigError */
 export function withTlsBlock(c: FilledConfig): FilledConfig {
   if (c.tls === undefined) return c;
   const { defaults = {}, internal_rpc: rpc = {}, https = {}, grpc = {} } = c.tls;
@@ -59,7 +59,7 @@ export function withTlsBlock(c: FilledConfig): FilledConfig {
       );
     }
     if (value === undefined) continue;
-    // TLSv1_2 and tls12 are one.
+    // TLSv1_2 is the newer spelling of tls12.
     if (key === 'tls_min_version') result[key] = value.replace(/^TLSv(\d)_(\d)$/i, 'tls$1$2');
     else result[key] = value;
   }
@@ -85,7 +85,7 @@ export function withTlsBlock(c: FilledConfig): FilledConfig {
   return result;
 }
 
-/** @throws ConfigError for what must not be passed over. */
+/** @throws ConfigError for an unsupported setting that would be unsafe to ignore. */
 export function refuseUnsafe(c: FilledConfig): void {
   const refuse = (key: string, reason: string): never => {
     throw new ConfigError(`${key} ${reason}`, key);
@@ -102,7 +102,7 @@ export function refuseUnsafe(c: FilledConfig): void {
   }
 }
 
-/** Keys that older versions had, and those of definitions that only newer ones have: path → what to say. */
+/** Hints by path for removed keys and for definition keys that only newer Consul versions have. */
 const words: Readonly<Record<string, string>> = {
   'check.script': 'write args, a list: args = ["/bin/sh", "-c", "…"]',
   recursor: 'write recursors, a list',
@@ -126,7 +126,7 @@ const words: Readonly<Record<string, string>> = {
   'upstreams.local_bind_socket_mode': 'write local_bind_port; this version binds no upstream to a unix socket',
 };
 
-/** What is to be said of a key that does not exist here, by its path. */
+/** Returns the hint for an unsupported key, given its path. */
 export function wordOnKey(path: string): string | undefined {
   const plain = path
     .replaceAll(/\[[^\]]*\]/g, '')

@@ -1,10 +1,10 @@
-/** Tables of keys: what a setting may be, and how two layers of settings become one. */
+/** Defines the types of a key schema and merges layers of settings. */
 import type { Origins } from '../sources/source-locations.ts';
 
 export type Spec =
   | 'string'
   | 'bool'
-  /** A fraction is cut off. */
+  /** A fraction is truncated. */
   | 'int'
   | 'float'
   | 'strings'
@@ -13,12 +13,12 @@ export type Spec =
   /** string → list of strings */
   | 'multimap'
   | 'any'
-  /** A map with keys of its own, like the settings of a proxy. */
+  /** A map with arbitrary keys, such as a proxy's config. */
   | 'freeform'
   /** A list of such maps. */
   | 'freeforms'
   | { readonly block: Schema; readonly whole?: boolean }
-  /** `alone`: usually there is one, which messages then do not count. */
+  /** `alone` means that there is usually one block, so error messages omit its index. */
   | { readonly blocks: Schema; readonly alone?: boolean }
   | { readonly mapOf: Schema };
 
@@ -49,12 +49,12 @@ type RawOf<P> = P extends 'string'
                       ? Readonly<Record<string, Raw<B>>>
                       : unknown;
 
-/** Settings as written, by the table's keys. */
+/** The type of the decoded settings for a schema. */
 export type Raw<S extends Schema> = { readonly [K in keyof S]?: RawOf<S[K]> };
 
-/** Wrong configuration. The message is complete, with file or setting, and may have several lines. */
+/** An invalid configuration. The message names the file or setting and may have several lines. */
 export class ConfigError extends Error {
-  /** The setting it is about, as a path like `ports.http` or `services[2]`: its place can be added. */
+  /** The path of the affected setting, such as `ports.http` or `services[2]`, used to add its source location. */
   readonly key: string | undefined;
 
   constructor(message: string, key?: string) {
@@ -64,12 +64,12 @@ export class ConfigError extends Error {
   }
 }
 
-/** Says what is allowed but should be known; `key` as in {@link ConfigError}. */
+/** Reports a warning about a valid setting. `key` is as in {@link ConfigError}. */
 export type Warn = (text: string, key?: string) => void;
 
 /**
- * Lays settings over each other by the table, the last on top: scalars replace, lists append, maps merge by key, blocks
- * field by field (whole ones replace).
+ * Merges layers of settings, with the last one taking precedence. Scalars are replaced, lists are appended, maps are
+ * merged by key, and blocks are merged by field unless they are marked `whole`.
  */
 export function merge<const S extends Schema>(schema: S, layers: readonly Raw<S>[], origins?: Origins): Raw<S> {
   return mergeBlocks(schema, layers, origins) as Raw<S>;
@@ -93,7 +93,7 @@ function mergeBlocks(schema: Schema, layers: readonly Fields[], origins?: Origin
   return result;
 }
 
-/** What all values of one setting say together; at least one is given. */
+/** Merges all values of one setting. `values` must not be empty. */
 export function mergeValues(spec: Spec, values: readonly unknown[], origins?: Origins): unknown {
   if (values.length === 1) return values[0];
   if (spec === 'strings' || spec === 'freeforms' || (typeof spec === 'object' && 'blocks' in spec)) {

@@ -1,6 +1,6 @@
 /**
- * What a valid configuration may ask for and this version does not do: said once at the start, never passed over. A
- * test holds that every key of the table of keys does something or stands here.
+ * Lists the valid settings that this version does not implement. Each one causes a warning at startup, so none is
+ * ignored silently. A test checks that every key in the schema either has an effect or is listed here.
  */
 import { idleCaSettings } from '../ca-settings.ts';
 import { defaults, type FilledConfig } from './defaults.ts';
@@ -15,9 +15,9 @@ const unless =
     fulfilled(value) ? undefined : reason;
 const off = (value: unknown): boolean => value === false || value === '' || value === 0 || value === -1;
 
-/** Key → what to do instead, or "". A setting that has its default value asks for nothing. */
+/** Maps a key to a suggested alternative, or "". A setting at its default value causes no warning. */
 const reasons: Readonly<Record<string, Reason>> = {
-  // This agent never does what these switch off.
+  // This agent never does what these keys disable.
   disable_update_check: unless(() => true),
   disable_anonymous_signature: unless(() => true),
 
@@ -67,7 +67,7 @@ const reasons: Readonly<Record<string, Reason>> = {
     ].map((key) => [`telemetry.circonus_${key}`, 'figures go to statsd, statsite, DogStatsD or Prometheus']),
   ),
 
-  // Internal to the peer, where they are overwritten as well.
+  // These keys are internal to Consul, which overwrites them too.
   ae_interval: '',
   check_reap_interval: '',
   check_deregister_interval_min: '',
@@ -84,7 +84,7 @@ const reasons: Readonly<Record<string, Reason>> = {
   acl_disabled_ttl: '',
   snapshot_agent: 'call "snapshot save" from a timer',
 
-  // Of newer versions.
+  // Keys of newer Consul versions.
   ui_config: unless((value) => Object.keys(value as object).length === 0, 'only enabled, dir and content_path'),
   'ports.grpc_tls': unless(off, 'ports.grpc is the listener, without TLS'),
   'addresses.grpc_tls': 'addresses.grpc is the listener, without TLS',
@@ -130,10 +130,10 @@ const reasons: Readonly<Record<string, Reason>> = {
   xds: '',
 };
 
-/** Something that nobody sets by default, to ask what is said of a key. */
+/** Non-default sample values, used to obtain the warning text for a key. */
 const anyValues: readonly unknown[] = ['zz', { enabled: true }];
 
-/** Keys and blocks that do nothing when they ask for something, with what to do instead or "": for the manual. */
+/** Returns the keys and blocks that have no effect, each with its suggested alternative or "", for the manual. */
 export function idleKeys(): ReadonlyMap<string, string> {
   const server = { ...defaults, server: true } as unknown as FilledConfig;
   const said = (reason: Reason): string | undefined =>
@@ -150,16 +150,16 @@ export function idleKeys(): ReadonlyMap<string, string> {
 
 function at(holder: unknown, path: string): unknown {
   if (typeof holder !== 'object' || holder === null) return undefined;
-  // One key has a dot of its own.
+  // One key (`disable_compat_1.9`) contains a dot itself.
   const [first = '', ...rest] = Object.hasOwn(holder, path) ? [path] : path.split('.');
   const value = (holder as Readonly<Record<string, unknown>>)[first];
   return rest.length === 0 ? value : at(value, rest.join('.'));
 }
 
 /**
- * Says one line for each setting without effect.
- * @param given what flags and files say.
- * @param c the same over the defaults.
+ * Emits one warning for each setting that has no effect.
+ * @param given the settings from flags and files.
+ * @param c `given` merged over the defaults.
  */
 export function warnOfIdle(given: RawConfig, c: FilledConfig, warn: Warn): void {
   for (const [key, reason] of Object.entries(reasons)) {

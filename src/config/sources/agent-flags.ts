@@ -1,6 +1,6 @@
 import { agentKeys, type RawConfig } from '../schema/keys.ts';
 import { merge } from '../schema/schema.ts';
-/** The flags of `portolan agent` and the keys they stand for. */
+/** The flags of `portolan agent` and the config keys that they set. */
 import type { FlagTable, FlagValues } from './flags.ts';
 
 export const agentFlags = {
@@ -69,7 +69,7 @@ export const agentFlags = {
   ui: 'bool',
   'ui-content-path': 'string',
   'ui-dir': 'string',
-  // Portolan's own
+  // These flags are specific to Portolan.
   registrator: 'bool',
   'docker-host': 'list',
   'hcl-env': 'list',
@@ -107,8 +107,8 @@ const flagKeys: Readonly<Record<string, string>> = {
 const sourceFlags = new Set(['dev', 'config-file', 'config-dir', 'config-format', 'hcl', 'hcl-env']);
 
 /**
- * The settings the flags give, in two layers: lists lie under the files, everything else (and `-allow-write-http-from`)
- * over them.
+ * Converts flags to two layers of settings. List flags are merged before the files. All other flags, and
+ * `-allow-write-http-from`, are merged after them.
  */
 export function settingsOfFlags(flags: AgentFlags): { readonly lists: RawConfig; readonly scalars: RawConfig } {
   let lists: RawConfig = {};

@@ -1,6 +1,6 @@
 /**
- * One configuration file, text to settings: JSON, HCL 1 or YAML 1.2 by the ending of its name or `-config-format`.
- * Errors name the file and the place in it.
+ * Parses one configuration file into settings. The format (JSON, HCL 1 or YAML 1.2) comes from the file extension or
+ * `-config-format`. Errors include the file name and the position.
  */
 import {
   GoJsonError,
@@ -22,13 +22,13 @@ import type { Origins } from './source-locations.ts';
 export const configFormats = ['json', 'hcl', 'yaml'] as const;
 export type ConfigFormat = (typeof configFormats)[number];
 
-/** A file that was read, in the order in which it was named. */
+/** The path and contents of a configuration file. */
 export interface ConfigFile {
   readonly path: string;
   readonly text: string;
 }
 
-/** Format by the name's ending; undefined for files a directory may hold beside the configuration. */
+/** Returns the format for a file's extension, or undefined if it is not a configuration file. */
 export function configFormatOf(path: string): ConfigFormat | undefined {
   const ending = /\.([^./]+)$/.exec(path)?.[1]?.toLowerCase();
   if (ending === 'yml') return 'yaml';
@@ -36,9 +36,9 @@ export function configFormatOf(path: string): ConfigFormat | undefined {
 }
 
 /**
- * The work of reading one, in turns for each definition.
- * @param origins told where each setting was written.
- * @param warn told of keys whose first value is lost.
+ * Parses one file, yielding after each definition.
+ * @param origins receives the source location of each setting.
+ * @param warn is called for a duplicate key, whose first value is lost.
  * @throws ConfigError
  */
 export function* parsingConfigFile(
@@ -66,7 +66,7 @@ export function* parsingConfigFile(
     origins,
     wordOn,
   };
-  // Several documents of YAML say together what as many files would.
+  // Several YAML documents are merged like separate files.
   const documents: RawConfig[] = [];
   for (const value of values) documents.push(takeOver(yield* decoding(agentKeys, value, options), origins));
   const settings = merge(agentKeys, documents, origins);
@@ -113,7 +113,7 @@ function settingsOf(path: string, value: unknown): unknown {
   return value ?? {};
 }
 
-/** Definitions that were made for the HTTP API are the likeliest reason for a name at the top. */
+/** A top-level `name` most likely means that the file contains a definition written for the HTTP API. */
 function wordOn(path: string, isNamed: boolean): string | undefined {
   if (!path.includes('.') && isNamed) {
     if (path.toLowerCase() === 'name') {

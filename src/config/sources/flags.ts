@@ -1,7 +1,7 @@
 /**
- * Go-style command-line flags, driven by a table. `-x=v`, `-x v` and `--x v` are equal; a boolean never takes the next
- * word, any other flag always does, even `-1`; parsing stops at the first non-flag or after `--`. Every command and the
- * agent itself parse with this; error texts are Go's, because scripts match on them.
+ * A table-driven parser for Go-style flags, used by every command and the agent. `-x=v`, `-x v` and `--x v` are
+ * equivalent. A boolean flag never consumes the next argument, and any other flag always does, even `-1`. Parsing stops
+ * at the first non-flag or after `--`. Error messages are Go's, because scripts match on them.
  */
 import { parseGoDurationMs } from '../../codec/index.ts';
 
@@ -33,15 +33,15 @@ export type FlagValues<T extends FlagTable> = { readonly [N in keyof T]?: FlagTy
 
 export interface ParsedFlags<T extends FlagTable> {
   readonly values: FlagValues<T>;
-  /** The words after the flags. */
+  /** The positional arguments after the flags. */
   readonly args: readonly string[];
-  /** `-h`, `-help` or `--help` was met (unless the table defines it); nothing after it was read. */
+  /** Whether parsing stopped at `-h`, `-help` or `--help`. This applies only if the table does not define that flag. */
   readonly help: boolean;
-  /** Every flag as given, in order: for flags that share one list (`-config-file`, `-config-dir`). */
+  /** All flags in command-line order, for flags whose relative order matters (`-config-file`, `-config-dir`). */
   readonly given: readonly { readonly name: keyof T & string; readonly text: string }[];
 }
 
-/** A command line that does not fit the table; the message is Go's own text. Print it and the usage, exit 1. */
+/** An invalid command line, with Go's message. The caller prints it with the usage and exits with 1. */
 export class FlagError extends Error {
   constructor(message: string) {
     super(message);
@@ -49,7 +49,7 @@ export class FlagError extends Error {
   }
 }
 
-/** By name: the agent is built as a part of its own, with a class of its own (deploy/build/build.mjs). */
+/** Compares by name, because the agent is a separate bundle with its own copy of the class (deploy/build/build.mjs). */
 export function isFlagError(error: unknown): error is FlagError {
   return error instanceof Error && error.name === 'FlagError';
 }

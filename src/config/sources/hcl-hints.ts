@@ -1,14 +1,14 @@
 /**
- * What to write instead where HCL 1's parser gives up. Its own words stand in Consul's messages, too; who wrote JSON,
- * YAML or a shell script last does not see from them what is wrong.
+ * Suggests fixes for HCL 1 syntax errors. The parser's messages match Consul's, but they do not explain the problem to
+ * a user who is used to JSON, YAML or shell syntax.
  */
 import type { HclError } from '../../codec/index.ts';
 
-/** A value without quotes that is no number and no word of HCL: `dc1`, `10.0.0.1`, `5m`, `True`. */
+/** Matches an unquoted value such as `dc1`, `10.0.0.1`, `5m` or `True`. */
 const bare = /^\s*[\w."-]+\s*=\s*([^\s"'`[{<#/,]+)/;
 const plainValue = /^(?:true|false|-?(?:0x[\da-f]+|\d+(?:\.\d+)?(?:e[+-]?\d+)?))$/i;
 
-/** `: put it in quotes: "dc1"`; "" when nothing is likely. */
+/** Returns a message suffix such as `: put it in quotes: "dc1"`, or "" if there is no likely fix. */
 export function adviceOnHcl(text: string, { line, column, message }: HclError): string {
   const lines = text.split('\n');
   const [before = '', here = ''] = [lines[line - 2], lines[line - 1]];
@@ -19,7 +19,7 @@ export function adviceOnHcl(text: string, { line, column, message }: HclError): 
   const character = here[column - 1];
   if (character === "'") return ': texts have double quotes';
   if (character === ':') return ': write = between key and value';
-  // Of `5m` the first letter is already taken for the next key.
+  // The parser reads the `m` of `5m` as the next key, so the error may be reported on the following line.
   const value = bare.exec(here)?.[1] ?? bare.exec(before)?.[1];
   if (value === undefined) return '';
   if (/^(?:true|false)$/i.test(value)) return value === value.toLowerCase() ? '' : `: write ${value.toLowerCase()}`;

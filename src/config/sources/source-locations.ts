@@ -1,18 +1,18 @@
 /**
- * Where each setting was written, so that a complaint about it can say so: by the block or list that holds it, and its
- * key there. Defaults and flags have no place; a flag's name is in the complaint itself.
+ * Tracks the source location of each setting for error messages. A location is looked up by the containing block or
+ * list and the key. Defaults and flags have no location; a message about a flag names the flag itself.
  */
 import type { TextPlaces } from '../../codec/index.ts';
 import { WideMap } from '../../lib/index.ts';
 
-/** A text that settings came from. */
+/** The file or fragment that settings came from. */
 export interface SettingsText {
   readonly path: string;
-  /** undefined where the text has only one line. */
+  /** Undefined if the text has only one line. */
   readonly places: TextPlaces | undefined;
 }
 
-/** What the reader of a text made of it: a block or a list there. */
+/** A block or list as the parser returned it, with its source file. */
 interface Written {
   readonly text: SettingsText;
   readonly holder: object;
@@ -23,12 +23,15 @@ interface Origin extends Written {
 }
 
 export class Origins {
-  /** Of blocks and lists whose settings have the keys that they have in the text, so that none needs a note. */
+  /** The sources of blocks and lists whose keys are unchanged from the file, so that no per-key entry is needed. */
   readonly #written = new WideMap<object, Written>();
-  /** Of single settings; these count first. */
+  /** The origins of single settings, which take precedence. */
   readonly #origins = new WideMap<object, Map<string | number, Origin>>();
 
-  /** What `holder` has stands in the text under the same keys of `written`, unless {@link note} says otherwise; told once. */
+  /**
+   * Records that the keys of `container` come from the same keys of `source`, unless {@link record} overrides one. Call
+   * it only once per container.
+   */
   noteAll(holder: object, written: Written): void {
     this.#written.add(holder, written);
   }
@@ -40,12 +43,12 @@ export class Origins {
     notes.set(key, origin);
   }
 
-  /** A setting that lies in another holder now. */
+  /** Copies the origin of a setting that has moved to another container. */
   carry(holder: object, key: string | number, other: object, otherKey: string | number = key): void {
     this.note(other, otherKey, this.#originOf(holder, key));
   }
 
-  /** A copy of `holder` without some of its settings. */
+  /** Copies `container` without the given keys, and keeps the origins of the others. */
   without<T extends object, K extends keyof T>(holder: T, ...keys: readonly K[]): Omit<T, K> {
     const copy: Partial<T> = { ...holder };
     for (const key of keys) delete copy[key];
@@ -53,7 +56,7 @@ export class Origins {
     return copy as Omit<T, K>;
   }
 
-  /** `c.hcl, line 3, column 5`, or "" when it is not known. */
+  /** Returns a location such as `c.hcl, line 3, column 5`, or "" if it is unknown. */
   of(holder: object, key: string | number): string {
     const origin = this.#originOf(holder, key);
     if (origin === undefined) return '';
@@ -62,7 +65,7 @@ export class Origins {
     return place === undefined ? path : `${path}, line ${place.line}, column ${place.column}`;
   }
 
-  /** The same for a path like `dns_config.soa` or `services[2].port` below `root`; of the block when it has none itself. */
+  /** Like {@link of}, for a path such as `services[2].port` below `root`. Falls back to the enclosing block. */
   at(root: object, path: string): string {
     let found = '';
     let holder: unknown = root;

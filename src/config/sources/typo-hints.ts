@@ -1,7 +1,7 @@
-/** What a person who typed something else most likely meant. */
+/** Suggests corrections for misspelled keys and for values of the wrong type. */
 import type { Schema } from '../schema/schema.ts';
 
-/** The known key that `key` is close to. */
+/** Returns the schema key that is closest to `key`, if any is close enough. */
 export function likelyKey(schema: Schema, key: string): string | undefined {
   const lower = key.toLowerCase().replaceAll('-', '_');
   const squeezed = lower.replaceAll('_', '');
@@ -15,10 +15,10 @@ export function likelyKey(schema: Schema, key: string): string | undefined {
   return best?.key;
 }
 
-/** Settings whose text is a duration. */
+/** Matches the names of duration settings. */
 const duration = /interval|timeout|ttl|_time$|stale|_age$|_after$|window|resync|threshold|duration|keep_critical/;
 
-/** What to write where a value of another type stands. */
+/** Suggests a fix for a value of the wrong type. */
 export function remedyFor(type: string, value: unknown, path: string): string | undefined {
   if (type === 'string' && typeof value === 'number') {
     return duration.test(path.slice(path.lastIndexOf('.') + 1))
@@ -38,7 +38,7 @@ export function remedyFor(type: string, value: unknown, path: string): string | 
   return undefined;
 }
 
-/** Levenshtein distance; keys longer than any known one are cut, they are not near anyway. */
+/** Returns the Levenshtein distance. `a` is truncated to 64 characters, which is longer than any known key. */
 function editDistance(a: string, b: string): number {
   const from = a.slice(0, 64);
   let row = Array.from({ length: b.length + 1 }, (_, i) => i);
