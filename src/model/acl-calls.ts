@@ -14,9 +14,9 @@ import type {
 import type { DCRequest, QueryMeta, WriteRequest } from './query.ts';
 
 export interface ACLTokenSetRequest extends WriteRequest {
-  /** Not `Token`: that is the caller's secret. */
+  /** This is not named `Token`, because that field holds the caller's secret. */
   readonly ACLToken: ACLToken;
-  /** The token is new; an AccessorID in it is one to be given, not one to be found. */
+  /** Whether the token is new. Its AccessorID is then assigned instead of looked up. */
   readonly Create: boolean;
 }
 
@@ -51,7 +51,7 @@ export interface ACLLoginParams {
   readonly Meta: Readonly<Record<string, string>> | null;
 }
 
-/** What may be asked about: `key`, `service`, `operator`, … with `read`, `list` or `write`. */
+/** A permission to check: a resource (`key`, `service`, `operator`, …) with `read`, `list` or `write` access. */
 export interface ACLAuthorizationRequest {
   readonly Resource: string;
   readonly Segment: string;
@@ -65,24 +65,24 @@ export interface LegacyACLRequest extends WriteRequest {
   readonly ACL: LegacyACL;
 }
 
-/** Questions that one `ACL.Authorize` may ask. */
+/** The maximum number of permissions in one `ACL.Authorize` request. */
 export const authorizationsMax = 64;
 
 export interface AclCalls {
-  /** The first management token; works once. */
+  /** Creates the first management token. It succeeds only once. */
   'ACL.BootstrapTokens': { request: DCRequest; reply: ACLToken };
   'ACL.TokenRead': {
     request: ACLTokenGetRequest;
     reply: QueryMeta & {
       readonly Token: ACLToken | null;
       readonly Redacted: boolean;
-      /** Where it was found. */
+      /** The datacenter in which the token was found. */
       readonly SourceDatacenter?: string;
     };
   };
   'ACL.TokenClone': { request: ACLTokenSetRequest; reply: ACLToken };
   'ACL.TokenSet': { request: ACLTokenSetRequest; reply: ACLToken };
-  /** The AccessorID, "" when it was unknown. */
+  /** Returns the AccessorID, or "" if the token did not exist. */
   'ACL.TokenDelete': { request: WriteRequest & { readonly TokenID: string }; reply: string };
   'ACL.TokenList': {
     request: ACLTokenListRequest;
@@ -90,12 +90,12 @@ export interface AclCalls {
   };
   'ACL.PolicyRead': { request: ACLPolicyGetRequest; reply: QueryMeta & { readonly Policy: ACLPolicy | null } };
   'ACL.PolicySet': { request: WriteRequest & { readonly Policy: ACLPolicy }; reply: ACLPolicy };
-  /** The name, "" when it was unknown. */
+  /** Returns the name, or "" if the policy did not exist. */
   'ACL.PolicyDelete': { request: WriteRequest & { readonly PolicyID: string }; reply: string };
   'ACL.PolicyList': { request: DCRequest; reply: QueryMeta & { readonly Policies: readonly ACLPolicyListStub[] } };
   'ACL.RoleRead': { request: ACLRoleGetRequest; reply: QueryMeta & { readonly Role: ACLRole | null } };
   'ACL.RoleSet': { request: WriteRequest & { readonly Role: ACLRole }; reply: ACLRole };
-  /** The name, "" when it was unknown. */
+  /** Returns the name, or "" if the role did not exist. */
   'ACL.RoleDelete': { request: WriteRequest & { readonly RoleID: string }; reply: string };
   'ACL.RoleList': {
     request: DCRequest & { readonly Policy: string };
@@ -106,7 +106,7 @@ export interface AclCalls {
     reply: QueryMeta & { readonly BindingRule: ACLBindingRule | null };
   };
   'ACL.BindingRuleSet': { request: WriteRequest & { readonly BindingRule: ACLBindingRule }; reply: ACLBindingRule };
-  /** Whether it was known. */
+  /** Returns whether the rule existed. */
   'ACL.BindingRuleDelete': { request: WriteRequest & { readonly BindingRuleID: string }; reply: boolean };
   'ACL.BindingRuleList': {
     request: DCRequest & { readonly AuthMethod: string };
@@ -117,7 +117,7 @@ export interface AclCalls {
     reply: QueryMeta & { readonly AuthMethod: ACLAuthMethod | null };
   };
   'ACL.AuthMethodSet': { request: WriteRequest & { readonly AuthMethod: ACLAuthMethod }; reply: ACLAuthMethod };
-  /** Whether it was known. */
+  /** Returns whether the auth method existed. */
   'ACL.AuthMethodDelete': { request: WriteRequest & { readonly AuthMethodName: string }; reply: boolean };
   'ACL.AuthMethodList': {
     request: DCRequest;
@@ -130,7 +130,7 @@ export interface AclCalls {
     reply: readonly ACLAuthorizationResponse[];
   };
   'ACL.ReplicationStatus': { request: DCRequest; reply: ACLReplicationStatus };
-  /** The ID of what was set or deleted. */
+  /** Returns the ID of the token that was set or deleted. */
   'ACL.Apply': { request: LegacyACLRequest; reply: string };
   'ACL.Get': {
     request: DCRequest & { readonly ACL: string };

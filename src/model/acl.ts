@@ -1,8 +1,8 @@
-/** ACL records as they travel. Times are RFC 3339 texts, so no digit is lost. */
+/** ACL records with their wire field names. Times are RFC 3339 strings, so no precision is lost. */
 import type { ByteString } from '../lib/index.ts';
 import type { RaftIndex } from './catalog.ts';
 
-/** Of what a record says. As text its 32 bytes take 48 in memory; as bytes they take 250, in three objects. */
+/** The 32-byte content hash of a record. It takes 48 bytes as a string, but 250 bytes in three objects as an array. */
 export type ACLHash = ByteString | null;
 
 /** A reference to a policy or role; the log keeps the ID only, because names may change. */
@@ -11,30 +11,30 @@ export interface ACLLink {
   readonly Name: string;
 }
 
-/** Stands for the rules a service's instance and its sidecar need. */
+/** Grants the rules that a service instance and its sidecar need. */
 export interface ACLServiceIdentity {
   readonly ServiceName: string;
-  /** Where it holds; null or empty = everywhere. */
+  /** The datacenters in which it applies. null or empty means all. */
   readonly Datacenters: readonly string[] | null;
 }
 
-/** Stands for the rules an agent needs to keep its node in the catalog. */
+/** Grants the rules that an agent needs to keep its node in the catalog. */
 export interface ACLNodeIdentity {
   readonly NodeName: string;
   readonly Datacenter: string;
 }
 
-/** Stands for the rules that its template says, of servers from 1.17 on. */
+/** Grants the rules of a template. Consul servers support this from version 1.17. */
 export interface ACLTemplatedPolicy {
   readonly TemplateID: string;
   /** `builtin/…` */
   readonly TemplateName: string;
   readonly TemplateVariables: { readonly Name: string } | null;
-  /** Where it holds; null or empty = everywhere. */
+  /** The datacenters in which it applies. null or empty means all. */
   readonly Datacenters: readonly string[] | null;
 }
 
-/** What a token or a role stands for. */
+/** The permissions that a token or role grants. */
 export interface ACLGrants {
   readonly Policies: readonly ACLLink[] | null;
   readonly ServiceIdentities: readonly ACLServiceIdentity[] | null;
@@ -43,9 +43,9 @@ export interface ACLGrants {
 }
 
 export interface ACLToken extends ACLGrants, RaftIndex {
-  /** Names the token without giving its rights away; "" only in legacy tokens that are not upgraded yet. */
+  /** The token's public identifier. It is "" only in legacy tokens that have not been upgraded yet. */
   readonly AccessorID: string;
-  /** Whoever sends this has the token's rights. */
+  /** The secret that a client sends to use the token. */
   readonly SecretID: string;
   readonly Description: string;
   readonly Roles: readonly ACLLink[] | null;
@@ -53,9 +53,9 @@ export interface ACLToken extends ACLGrants, RaftIndex {
   readonly Type: string;
   /** Legacy tokens carry their rules themselves. */
   readonly Rules: string;
-  /** Only known in its own datacenter. */
+  /** Whether the token is valid only in its own datacenter. */
   readonly Local: boolean;
-  /** The auth method whose login made it, or "". */
+  /** The auth method that created the token in a login, or "". */
   readonly AuthMethod: string;
   readonly ExpirationTime: string | null;
   /** Nanoseconds; only in requests, where it becomes ExpirationTime. */
@@ -64,7 +64,7 @@ export interface ACLToken extends ACLGrants, RaftIndex {
   readonly Hash: ACLHash;
 }
 
-/** A token as lists show it: without its secret. */
+/** A token as it appears in lists, without its secret. */
 export type ACLTokenListStub = Pick<
   ACLToken,
   | 'AccessorID'
@@ -83,12 +83,12 @@ export type ACLTokenListStub = Pick<
   | 'ModifyIndex'
 > & { readonly Legacy: boolean };
 
-/** Resources whose rules name what they are about: `key "a" { … }`, `key_prefix "a" { … }`. */
+/** Resources whose rules have a name: `key "a" { … }`, `key_prefix "a" { … }`. */
 export const namedResources = ['agent', 'event', 'key', 'node', 'query', 'service', 'session'] as const;
-/** Resources of which there is one: `operator = "read"`. */
+/** Resources whose rules have no name: `operator = "read"`. */
 export const singleResources = ['acl', 'keyring', 'operator'] as const;
 
-/** How a rule text is read: old ones say `key` where new ones say `key_prefix`. */
+/** The syntax of a policy's rules. `key` in the legacy syntax means `key_prefix` in the current one. */
 export const aclSyntax = { current: 0, legacy: 1 } as const;
 
 export interface ACLPolicy extends RaftIndex {
@@ -98,7 +98,7 @@ export interface ACLPolicy extends RaftIndex {
   readonly Rules: string;
   /** See {@link aclSyntax}. */
   readonly Syntax: number;
-  /** Where it holds; null or empty = everywhere. */
+  /** The datacenters in which the policy applies. null or empty means all. */
   readonly Datacenters: readonly string[] | null;
   readonly Hash: ACLHash;
 }
@@ -133,7 +133,7 @@ export interface ACLBindingRule extends RaftIndex {
   readonly ID: string;
   readonly Description: string;
   readonly AuthMethod: string;
-  /** Filter over the identity that logs in; "" matches every one. */
+  /** A filter on the identity that logs in. "" matches every identity. */
   readonly Selector: string;
   /** `service`, `node` or `role`. */
   readonly BindType: string;
@@ -141,7 +141,7 @@ export interface ACLBindingRule extends RaftIndex {
   readonly BindName: string;
 }
 
-/** A token of the time before policies; its ID is the secret. */
+/** A legacy token, which predates policies. Its ID is the secret. */
 export interface LegacyACL extends RaftIndex {
   readonly ID: string;
   readonly Name: string;
@@ -168,9 +168,9 @@ export const zeroTime = '0001-01-01T00:00:00Z';
 /** The built-in objects. */
 export const globalManagementPolicyId = '00000000-0000-0000-0000-000000000001';
 export const anonymousTokenAccessor = '00000000-0000-0000-0000-000000000002';
-/** What a request without a token stands for. */
+/** The token that is used for a request without one. */
 export const anonymousTokenSecret = 'anonymous';
-/** IDs beginning with this are kept for built-in objects. */
+/** IDs with this prefix are reserved for built-in objects. */
 export const reservedIdPrefix = '00000000-0000-0000-0000-0000000000';
 
 export const emptyToken: ACLToken = {

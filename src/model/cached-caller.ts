@@ -1,10 +1,10 @@
 /**
- * Reads through the agent's cache, as front doors see it: the same named calls, and word about where the answer came
- * from.
+ * The interface that the HTTP and DNS APIs use to read through the agent's cache. It offers the same RPCs, and also
+ * reports whether the result was cached.
  */
 import type { CallReply, CallRequest } from './calls.ts';
 
-/** The reads that the cache knows. */
+/** The RPCs that the cache supports. */
 export type CachedCall =
   | 'Catalog.ListDatacenters'
   | 'Catalog.ListServices'
@@ -16,28 +16,28 @@ export type CachedCall =
   | 'Intention.Match'
   | 'PreparedQuery.Execute';
 
-/** What the reader accepts; looked at only where an entry is not kept fresh by itself. */
+/** The caller's freshness requirements. They apply only to entries that are not refreshed in the background. */
 export interface CacheControl {
-  /** An older answer is fetched anew; absent = any age will do. */
+  /** An older result is fetched again. If this is absent, any age is accepted. */
   readonly maxAgeMs?: number;
-  /** Fetch in any case. */
+  /** Always fetches a new result. */
   readonly mustRevalidate?: boolean;
-  /** An answer younger than this will do when fetching fails. */
+  /** If the fetch fails, a result younger than this is returned instead. */
   readonly staleIfErrorMs?: number;
 }
 
 export interface CachedReply<M extends CachedCall> {
   readonly reply: CallReply<M>;
-  /** The answer was there already. */
+  /** Whether the result came from the cache. */
   readonly hit: boolean;
-  /** Since the answer was known to be right, ms. */
+  /** The time in ms since the result was last known to be current. */
   readonly ageMs: number;
 }
 
 export interface CachedCaller {
   /**
-   * Reads; with MinQueryIndex this waits as the call itself would, on the cached answer.
-   * @throws CallError what the call threw, the signal's reason.
+   * Reads through the cache. With MinQueryIndex, it blocks on the cached result as the RPC itself would.
+   * @throws CallError from the RPC, or the signal's abort reason.
    */
   read<M extends CachedCall>(
     method: M,

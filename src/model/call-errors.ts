@@ -1,12 +1,12 @@
-/** Texts of calls that failed before any server did anything; clients match on them. */
+/** Error messages of RPCs that failed before a server did any work. Clients match on them. */
 
 /** Gossip shows no server of the datacenter. */
 export const noKnownServers = 'No known Consul servers';
-/** `CSRMaxPerSecond` of the mesh authority. */
+/** The mesh CA's `CSRMaxPerSecond` limit was exceeded. */
 export const signingRateExceeded = 'Rate limit reached, try again later';
 /** `limits.rpc_rate`. */
 export const rpcRateLimitExceeded = 'RPC rate limit exceeded';
-/** Of servers from 1.15 on with `limits.request_limits`: this one has too much to do; others may not have. */
+/** A Consul 1.15+ server exceeded its `limits.request_limits`. Another server may accept the request. */
 export const serverTooBusy = 'rate limit exceeded, try again later or against a different server';
-/** The same of the leader, when only it can do what is asked. */
+/** The leader exceeded that limit, and no other server can handle the request. */
 export const leaderTooBusy = 'rate limit exceeded for operation that can only be performed by the leader';

@@ -1,6 +1,6 @@
 /**
- * The named calls: the one way to data. A front door asks `Health.ServiceNodes` and does not know whether the answer
- * comes from this process or from a server across the network.
+ * The RPC methods, which are the only way to access data. An API handler calls a method such as `Health.ServiceNodes`
+ * in the same way whether this process or a remote server handles it.
  */
 import type { ByteString } from '../lib/index.ts';
 import type { AclCalls } from './acl-calls.ts';
@@ -58,13 +58,13 @@ export interface KeyRequest extends DCRequest {
 
 export interface KeyListRequest extends DCRequest {
   readonly Prefix: ByteString;
-  /** Sic: the wire's spelling. */
+  /** The misspelling is part of the wire format. */
   readonly Seperator: ByteString;
 }
 
 export type IndexedSessions = QueryMeta & { readonly Sessions: readonly Session[] | null };
 
-/** In the order of the names. No object: with a hundred thousand names each new one would take a tenth of a second. */
+/** Entries sorted by name. It is not a plain object, because building one with 100,000 keys takes 100 ms. */
 export interface ByName<T> extends Iterable<readonly [name: string, value: T]> {
   readonly size: number;
 }
@@ -135,25 +135,25 @@ export interface Calls
   'KVS.Get': { request: KeyRequest; reply: QueryMeta & { readonly Entries: readonly DirEntry[] | null } };
   'KVS.List': { request: KeyRequest; reply: QueryMeta & { readonly Entries: readonly DirEntry[] | null } };
   'KVS.ListKeys': { request: KeyListRequest; reply: QueryMeta & { readonly Keys: readonly ByteString[] | null } };
-  /** The ID of a new session; "" for `destroy`, also of an unknown one. */
+  /** Returns the ID of a new session. `destroy` returns "", even for an unknown session. */
   'Session.Apply': { request: SessionRequest; reply: string };
   'Session.Get': { request: SessionSpecificRequest; reply: IndexedSessions };
   'Session.List': { request: SessionSpecificRequest; reply: IndexedSessions };
   'Session.NodeSessions': { request: NodeSpecificRequest; reply: IndexedSessions };
   /** Restarts its TTL; never blocks. Sessions is null when it is unknown. */
   'Session.Renew': { request: SessionSpecificRequest; reply: IndexedSessions };
-  /** Of all kinds, for other datacenters. */
+  /** Lists the entries of all kinds, for replication to other datacenters. */
   'ConfigEntry.ListAll': {
     request: DCSpecificRequest;
     reply: QueryMeta & { readonly Entries: readonly ConfigEntry[] };
   };
   'ConfigEntry.ResolveServiceConfig': { request: ServiceConfigRequest; reply: ServiceConfigResponse };
-  /** Lists or changes the keys of gossip's encryption. */
+  /** Lists or changes the gossip encryption keys. */
   'Internal.KeyringOperation': {
     request: KeyringRequest;
     reply: QueryMeta & { readonly Responses: readonly KeyringResponse[] };
   };
-  /** All operations or none; what is wrong is in the reply, not thrown. */
+  /** Applies all operations atomically. Failures are returned in the reply, not thrown. */
   'Txn.Apply': { request: TxnRequest; reply: TxnResponse };
   /** Reads only; never blocks. */
   'Txn.Read': { request: TxnReadRequest; reply: TxnReadResponse };
@@ -166,14 +166,14 @@ export type CallRequest<M extends CallName> = Calls[M]['request'];
 export type CallReply<M extends CallName> = Calls[M]['reply'];
 
 /**
- * Makes a named call. Aborting `signal` ends a blocking query's wait at once (the promise rejects with its reason).
- * @throws CallError with the text the peer would send.
+ * Calls an RPC method. Aborting `signal` ends a blocking query immediately and rejects with the abort reason.
+ * @throws CallError with the message that Consul would send.
  */
 export interface NamedCaller {
   call<M extends CallName>(method: M, request: CallRequest<M>, signal?: AbortSignal): Promise<CallReply<M>>;
 }
 
-/** A call that failed with a text that clients may match on. */
+/** A failed RPC. Clients may match on its message. */
 export class CallError extends Error {
   constructor(message: string, options?: { cause?: unknown }) {
     super(message, options);

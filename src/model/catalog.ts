@@ -30,7 +30,7 @@ export interface Weights {
   readonly Warning: number;
 }
 
-/** Where an instance runs, so that near ones can be preferred. */
+/** The location of an instance, so that nearby instances can be preferred. */
 export interface Locality {
   readonly Region: string;
   readonly Zone: string;
@@ -62,7 +62,7 @@ export interface Upstream {
   readonly LocalBindPort: number;
   readonly Config: Readonly<Record<string, unknown>> | null;
   readonly MeshGateway: MeshGatewayConfig;
-  /** Names an ingress gateway answers to for this upstream. */
+  /** The host names that an ingress gateway routes to this upstream. */
   readonly IngressHosts?: readonly string[] | null;
 }
 
@@ -93,7 +93,7 @@ export interface NodeService extends RaftIndex {
   readonly TaggedAddresses: Readonly<Record<string, ServiceAddress>> | null;
   readonly Meta: Readonly<Record<string, string>> | null;
   readonly Port: number;
-  /** Unix socket in the place of address and port; given by newer versions. */
+  /** A Unix socket that replaces the address and port. Newer Consul versions set it. */
   readonly SocketPath?: string;
   readonly Locality?: Locality | null;
   readonly Weights: Weights | null;
@@ -109,7 +109,7 @@ export const emptyProxy: ConnectProxyConfig = Object.freeze({
 });
 export const emptyConnect: ServiceConnect = Object.freeze({});
 
-/** A service in which nothing is given: decoders lay what they read over it. */
+/** A service with all zero values. Decoders merge the fields that they read over it. */
 export const emptyService: Omit<NodeService, keyof RaftIndex> = Object.freeze({
   Kind: '',
   ID: '',
@@ -200,7 +200,7 @@ export interface HealthCheck extends RaftIndex {
 
 export const emptyCheckDefinition: HealthCheckDefinition = Object.freeze({});
 
-/** A check's definition as the peer's client library shows it to programs: these fields are always there. */
+/** An empty check definition as Consul's API client serializes it. These fields are always present. */
 export const shownEmptyCheckDefinition = {
   Interval: '0s',
   Timeout: '0s',
@@ -230,7 +230,7 @@ export interface NodeInfo {
   readonly Checks: readonly HealthCheck[];
 }
 
-/** The check every member gets from the leader. */
+/** The check that the leader registers for every member. */
 export const serfHealthCheckId = 'serfHealth';
 export const serfHealthCheckName = 'Serf Health Status';
 export const serfHealthAliveOutput = 'Agent alive and reachable';

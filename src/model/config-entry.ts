@@ -1,6 +1,6 @@
 /**
- * Config entries: settings for the whole datacenter that live in the replicated state, one record per kind and name. A
- * field that was not given is left out here and zero on the wire. Durations in nanoseconds.
+ * Config entries are datacenter-wide settings in the replicated state, with one record per kind and name. An unset
+ * field is omitted in memory and zero on the wire. Durations are in nanoseconds.
  */
 import type { ExposeConfig, MeshGatewayConfig, RaftIndex } from './catalog.ts';
 import type { DCRequest, QueryMeta, WriteRequest } from './query.ts';
@@ -16,7 +16,7 @@ export const configEntryKinds = [
 ] as const;
 export type ConfigEntryKind = (typeof configEntryKinds)[number];
 
-/** The only name a `proxy-defaults` entry has, whatever is asked for. */
+/** A `proxy-defaults` entry always has this name, regardless of the name in the request. */
 export const proxyDefaultsName = 'global';
 
 interface EntryBase extends RaftIndex {
@@ -87,7 +87,7 @@ export interface ServiceRouter extends EntryBase {
 }
 
 export interface ServiceSplit {
-  /** Percent, two decimals count. */
+  /** A percentage with up to two decimals. */
   readonly Weight?: number;
   readonly Service?: string;
   readonly ServiceSubset?: string;
@@ -171,7 +171,7 @@ export function isConfigEntryKind(kind: string): kind is ConfigEntryKind {
   return (configEntryKinds as readonly string[]).includes(kind);
 }
 
-/** Kinds that only newer versions have, and what they are for. */
+/** The kinds that only newer Consul versions support, with their purpose. */
 const newerKinds: ReadonlyMap<string, string> = new Map([
   ['mesh', 'settings that all mesh proxies share'],
   ['exported-services', 'services shared with other clusters'],
@@ -186,18 +186,18 @@ const newerKinds: ReadonlyMap<string, string> = new Map([
   ['control-plane-request-limit', 'limits for calls to the servers'],
 ]);
 
-/** Why an entry of a kind is refused that is not one of {@link configEntryKinds}. */
+/** Returns the error message for a kind that is not in {@link configEntryKinds}. */
 export function unknownKindText(kind: string): string {
   const purpose = newerKinds.get(kind);
   const text = `invalid config entry kind: ${kind}`;
   return purpose === undefined ? text : `${text} (${purpose}; only newer versions of Consul have them)`;
 }
 
-/** What these kinds share beside their index; a request need not give indexes. */
+/** A config entry without its Raft indexes, which a request may omit. */
 export type ConfigEntryBody = { [K in ConfigEntryKind]: Omit<ConfigEntryOf<K>, keyof RaftIndex> }[ConfigEntryKind];
 
 export interface ConfigEntryRequest extends WriteRequest {
-  /** `upsert-cas` only when the entry's ModifyIndex is still that of `Entry`; 0 = there is none yet. */
+  /** `upsert-cas` writes only if the stored ModifyIndex equals that of `Entry`. 0 means that none may exist. */
   readonly Op: 'upsert' | 'upsert-cas' | 'delete';
   readonly Entry: ConfigEntryBody & Partial<RaftIndex>;
 }
@@ -208,12 +208,12 @@ export interface ConfigEntryQuery extends DCRequest {
 }
 
 export interface ConfigEntryCalls {
-  /** Whether it was written; only `upsert-cas` may say no. */
+  /** Returns whether the entry was written. Only `upsert-cas` can return false. */
   'ConfigEntry.Apply': { request: ConfigEntryRequest; reply: boolean };
   /** Succeeds when there is no such entry. */
   'ConfigEntry.Delete': { request: ConfigEntryRequest; reply: null };
   'ConfigEntry.Get': { request: ConfigEntryQuery; reply: QueryMeta & { readonly Entry: ConfigEntry | null } };
-  /** Of one kind, or with "" of all. */
+  /** Lists the entries of one kind, or of all kinds if Kind is "". */
   'ConfigEntry.List': {
     request: ConfigEntryQuery;
     reply: QueryMeta & { readonly Kind: string; readonly Entries: readonly ConfigEntry[] };

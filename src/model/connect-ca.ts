@@ -1,4 +1,4 @@
-/** The certificate authority of the mesh and what it issues. */
+/** Types for the mesh's certificate authority (CA) and the certificates that it issues. */
 import type { RaftIndex } from './catalog.ts';
 import type { DCSpecificRequest, QueryMeta, WriteRequest } from './query.ts';
 
@@ -7,7 +7,7 @@ export interface CARoot extends RaftIndex {
   readonly ID: string;
   readonly Name: string;
   readonly SerialNumber: number;
-  /** Id of its key, in the same form. */
+  /** The ID of the signing key, in the same format. */
   readonly SigningKeyID: string;
   /** Cluster ID of the trust domain it signs for. */
   readonly ExternalTrustDomain: string;
@@ -18,10 +18,10 @@ export interface CARoot extends RaftIndex {
   readonly RootCert: string;
   readonly IntermediateCerts: readonly string[] | null;
   readonly Active: boolean;
-  /** PEM; the built-in provider keeps its key in its own state and leaves both out. */
+  /** PEM. The built-in provider omits both fields and keeps its key in its own state. */
   readonly SigningCert?: string;
   readonly SigningKey?: string;
-  /** RFC 3339; when it stopped being the active one. */
+  /** The time at which the root stopped being active, in RFC 3339. */
   readonly RotatedOutAt?: string;
   readonly PrivateKeyType: string;
   readonly PrivateKeyBits: number;
@@ -36,22 +36,22 @@ export interface CAConfiguration extends RaftIndex {
   readonly ForceWithoutCrossSigning: boolean;
 }
 
-/** What the built-in provider keeps of an authority. */
+/** The built-in provider's stored state for one CA. */
 export interface CAProviderState extends Partial<RaftIndex> {
   readonly ID: string;
   /** PEM. */
   readonly PrivateKey: string;
   readonly RootCert: string;
-  /** Of a secondary datacenter. */
+  /** Set only in a secondary datacenter. */
   readonly IntermediateCert?: string;
 }
 
-/** With a ModifyIndex it is written only over the configuration that has it. */
+/** If ModifyIndex is set, the write succeeds only if it matches the stored configuration. */
 type GivenConfig = Omit<CAConfiguration, keyof RaftIndex> & Partial<RaftIndex>;
 
-/** How the authority's state changes. */
+/** A Raft command that changes the CA's state. */
 export type CARequest = WriteRequest & {
-  /** Roots are written only when their table's index is this one; left out they always are. */
+  /** If set, roots are written only if their table has this index. */
   readonly Index?: number;
 } & (
     | { readonly Op: 'set-config'; readonly Config: GivenConfig }
@@ -65,7 +65,7 @@ export type CARequest = WriteRequest & {
     | { readonly Op: 'increment-provider-serial' }
   );
 
-/** Takes a number for a certificate: the index of the command. Stores nothing. */
+/** Allocates an index for a leaf certificate, which is the Raft index of this command. It stores nothing. */
 export interface CALeafRequest extends WriteRequest {
   readonly Op: 'increment-index';
 }
@@ -75,11 +75,11 @@ export interface IssuedCert extends RaftIndex {
   readonly SerialNumber: string;
   /** PEM. */
   readonly CertPEM: string;
-  /** Only where the agent made the key. */
+  /** Set only if the agent generated the key. */
   readonly PrivateKeyPEM?: string;
   readonly Service: string;
   readonly ServiceURI: string;
-  /** Node name, in place of a service, and the next. */
+  /** An agent certificate has the node name and `AgentURI` instead of the service fields. */
   readonly Agent?: string;
   readonly AgentURI?: string;
   /** RFC 3339. */

@@ -1,24 +1,24 @@
 /**
- * Network coordinates: where a node stands in a space whose distances are round trip times. They are learnt by gossip
- * and sent to the servers, who sort by them.
+ * Network coordinates place each node in a space where distances estimate round trip times. Agents compute them through
+ * gossip and send them to the servers, which use them to sort results.
  */
 import type { DCSpecificRequest, NodeSpecificRequest, QueryMeta, QueryOptions, WriteRequest } from './query.ts';
 
-/** Seconds, all of them. */
+/** All values are in seconds. */
 export interface Coordinate {
   /** {@link coordinateDimensions} numbers. */
   readonly Vec: readonly number[];
-  /** How sure the node is: 0 is perfect. */
+  /** The node's error estimate, where 0 is perfect. */
   readonly Error: number;
   /** May be negative. */
   readonly Adjustment: number;
-  /** The way from the node to the space. */
+  /** The latency between the node and the Euclidean part of the space. */
   readonly Height: number;
 }
 
 export const coordinateDimensions = 8;
 
-/** Where everybody begins; what serf says of a coordinate that has not been measured. */
+/** Serf's initial coordinate, before any measurement. */
 export const unmeasuredCoordinate: Coordinate = Object.freeze({
   Vec: Object.freeze(Array.from({ length: coordinateDimensions }, () => 0)),
   Error: 1.5,
@@ -37,7 +37,7 @@ export function coordinateDistance(a: Coordinate, b: Coordinate): number {
 
 export interface NodeCoordinate {
   readonly Node: string;
-  /** Network segment; "" in the open source edition. */
+  /** Network segment; "" in open source Consul. */
   readonly Segment: string;
   readonly Coord: Coordinate;
 }
@@ -48,7 +48,7 @@ export interface CoordinateUpdateRequest extends WriteRequest {
   readonly Coord: Coordinate | null;
 }
 
-/** Where the servers of a datacenter stand among all datacenters. */
+/** The WAN coordinates of one datacenter's servers. */
 export interface DatacenterMap {
   readonly Datacenter: string;
   readonly AreaID: string;
@@ -57,7 +57,7 @@ export interface DatacenterMap {
 
 /** Request and reply of the calls about coordinates. */
 export interface CoordinateCalls {
-  /** Taken down to be written later, with others; an unknown node's is dropped then. */
+  /** Queues the update for a batched write, which drops updates for unknown nodes. */
   'Coordinate.Update': { request: CoordinateUpdateRequest; reply: null };
   'Coordinate.ListDatacenters': { request: QueryOptions; reply: readonly DatacenterMap[] };
   'Coordinate.ListNodes': {

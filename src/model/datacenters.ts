@@ -1,18 +1,18 @@
-/** How the datacenters of one system stand to each other: what the others have of the primary, and how old it is. */
+/** Types for the status of replication from the primary datacenter. */
 import type { DCRequest } from './query.ts';
 
-/** One of the things that a datacenter copies from the primary. */
+/** The status of one kind of data that is replicated from the primary. */
 export interface CopyState {
-  /** In words: `config entries`. */
+  /** A description of the data, such as `config entries`. */
   readonly What: string;
-  /** When it last was as the primary has it, RFC 3339; "" for never since this leader was elected. */
+  /** When the data was last in sync, in RFC 3339. It is "" if it has not been since this leader was elected. */
   readonly LastSuccess: string;
-  /** Why it is not now; "" when it is. */
+  /** Why the data is out of sync, or "" if it is in sync. */
   readonly Error: string;
 }
 
 export interface DatacenterCalls {
-  /** Portolan's own: other servers do not know it. */
+  /** This RPC is specific to Portolan. Consul servers do not support it. */
   'Internal.Copies': {
     request: DCRequest;
     reply: {

@@ -1,6 +1,6 @@
 /**
- * What a user asks for: service and check definitions from files, the HTTP API or the registrator, decoded and with
- * aliases resolved, not yet defaulted. Durations in milliseconds (the sources hold Go durations).
+ * Service and check definitions from files, the HTTP API or the registrator. They are decoded and have aliases
+ * resolved, but no defaults applied. Durations are in milliseconds (the sources use Go durations).
  */
 import type { ConnectProxyConfig, Locality, ServiceAddress, ServiceKind, Weights } from './catalog.ts';
 
@@ -29,9 +29,9 @@ export interface CheckDefinition {
   readonly tlsServerName?: string;
   readonly tcp?: string;
   readonly tcpUseTls?: boolean;
-  /** `host:port` that must answer a datagram. */
+  /** The `host:port` to send a UDP datagram to. */
   readonly udp?: string;
-  /** `host:port` that must answer a ping of HTTP/2. */
+  /** The `host:port` that must respond to an HTTP/2 ping. */
   readonly h2ping?: string;
   /** Default true. */
   readonly h2pingUseTls?: boolean;
@@ -57,11 +57,11 @@ export interface ServiceDefinition {
   readonly id?: string;
   readonly name: string;
   readonly kind?: ServiceKind;
-  /** undefined = not given (nil on the wire); an empty list is another value. */
+  /** undefined means unset (nil on the wire), which differs from an empty list. */
   readonly tags?: readonly string[] | null;
   readonly address?: string;
   readonly port?: number;
-  /** Unix socket in the place of address and port. */
+  /** A Unix socket that replaces the address and port. */
   readonly socketPath?: string;
   readonly locality?: Locality | null;
   readonly meta?: Readonly<Record<string, string>> | null;
@@ -74,7 +74,7 @@ export interface ServiceDefinition {
   readonly connect?: { readonly native?: boolean; readonly sidecarService?: SidecarDefinition };
 }
 
-/** The `type` column of a check, by first match; "" when none is given. */
+/** Returns a check's `Type` from the first matching field, or "" if none is set. */
 export function checkTypeOf(check: CheckDefinition): string {
   if (check.grpc) return 'grpc';
   if (check.http) return 'http';

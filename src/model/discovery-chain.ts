@@ -1,4 +1,4 @@
-/** A compiled discovery chain and how to ask for one. */
+/** Types for compiled discovery chains and their RPC. */
 import type { MeshGatewayConfig } from './catalog.ts';
 import type { ServiceResolverSubset, ServiceRoute } from './config-entry.ts';
 import type { DCRequest, QueryMeta } from './query.ts';
@@ -14,7 +14,7 @@ export interface DiscoverySplit {
 }
 
 export interface DiscoveryResolver {
-  /** Nobody has configured it. */
+  /** Whether this is the default resolver, because none is configured. */
   readonly Default: boolean;
   /** ns. */
   readonly ConnectTimeout: number;
@@ -22,7 +22,7 @@ export interface DiscoveryResolver {
   readonly Failover?: { readonly Targets: readonly string[] };
 }
 
-/** One of the three lists is there, as the type says. */
+/** `Type` determines which one of `Routes`, `Splits` and `Resolver` is set. */
 export interface DiscoveryGraphNode {
   readonly Type: 'router' | 'splitter' | 'resolver';
   readonly Name: string;
@@ -48,7 +48,7 @@ export interface CompiledDiscoveryChain {
   readonly ServiceName: string;
   readonly Namespace: string;
   readonly Datacenter: string;
-  /** 8 hex digits where the overrides of the request made a difference, else "". */
+  /** 8 hex digits if the request's overrides changed the chain, otherwise "". */
   readonly CustomizationHash: string;
   readonly Protocol: string;
   readonly StartNode: string;
@@ -59,7 +59,7 @@ export interface CompiledDiscoveryChain {
 export interface DiscoveryChainRequest extends DCRequest {
   readonly Name: string;
   readonly EvaluateInDatacenter?: string;
-  /** The one there is, or nothing. */
+  /** Either the default namespace or empty. */
   readonly EvaluateInNamespace?: string;
   readonly OverrideMeshGateway?: MeshGatewayConfig;
   readonly OverrideProtocol?: string;

@@ -1,26 +1,26 @@
 /**
- * Whether a service can be asked for by name: `TAG.NAME.service.consul`. Every other name is registered all the same
- * and found over HTTP; only a warning keeps its owner from a long search.
+ * Checks whether a name can be looked up in DNS, as in `TAG.NAME.service.consul`. Other names are still registered and
+ * available over HTTP, so a warning is the user's only hint.
  */
 
 /** RFC 1035 §2.3.4, bytes. */
 const labelBytesMax = 63;
-/** The characters that DNS tools write with a backslash, so that no question ever equals them. */
+/** DNS escapes these characters with a backslash, so no query can match them. */
 const escapedCharacters = /[();@"\\]/;
 
-/** Why DNS can never find a service of this name, as the end of a sentence; undefined when it can. */
+/** Returns why DNS cannot find a service with this name, as a sentence fragment, or undefined if it can. */
 export function serviceNameDnsProblem(name: string): string | undefined {
   return name.includes('.') ? 'it has a dot, which separates names' : labelProblem(name);
 }
 
-/** The same for a node, whose name may have dots: `host.example.node.consul`. */
+/** Like {@link serviceNameDnsProblem}, for a node name, which may contain dots: `host.example.node.consul`. */
 export function nodeNameDnsProblem(name: string): string | undefined {
   return name.split('.').map(labelProblem).find(Boolean);
 }
 
 /**
- * The same for a tag, which may have dots, too. A tag with `=`, `/` or a bracket is a setting for some program (proxies read
- * them) and nobody asks DNS for it, so nothing is wrong with it.
+ * Like {@link nodeNameDnsProblem}, for a tag. A tag with `=`, `/` or a bracket is not reported, because it is a setting
+ * for a program such as a proxy and is not meant for DNS.
  */
 export function serviceTagDnsProblem(tag: string): string | undefined {
   if (/[=/()[\]{}]/.test(tag)) return undefined;

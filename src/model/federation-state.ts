@@ -1,6 +1,6 @@
 /**
- * Federation states: for every datacenter of a federation its mesh gateways, kept in the primary one so that the others
- * find the way.
+ * A federation state lists the mesh gateways of one datacenter. The primary datacenter stores them, so that the others
+ * can route to each other.
  */
 import type { CheckServiceNode, RaftIndex } from './catalog.ts';
 import type { DCRequest, DCSpecificRequest, QueryMeta, WriteRequest } from './query.ts';
@@ -20,7 +20,7 @@ export interface FederationStateRequest extends WriteRequest {
 }
 
 export interface FederationStateQuery extends DCRequest {
-  /** Who is asked. Sic: `Datacenter` is whose state is asked for, contrary to all other calls. */
+  /** The datacenter that handles the request. Unlike in other RPCs, `Datacenter` selects the state to return. */
   readonly TargetDatacenter: string;
 }
 

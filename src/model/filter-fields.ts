@@ -1,6 +1,6 @@
 /**
- * What a filter expression may select in each kind of record. Indexes, definitions and hashes cannot be selected. A
- * name missing here is answered with `Selector "X" is not valid`.
+ * The fields that a filter expression can select in each kind of record. Indexes, definitions and hashes cannot be
+ * selected. Any other name fails with `Selector "X" is not valid`.
  */
 
 import type { FilterField, FilterFields } from '../codec/index.ts';

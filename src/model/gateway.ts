@@ -1,4 +1,4 @@
-/** Which services are behind a gateway, as its config entry says. */
+/** Types for the services that a gateway's config entry links to it. */
 import type { CheckServiceNode, HealthCheck, Node, NodeService, RaftIndex } from './catalog.ts';
 import type { DCSpecificRequest, QueryMeta, ServiceSpecificRequest } from './query.ts';
 
@@ -6,20 +6,20 @@ export interface GatewayService extends RaftIndex {
   readonly Gateway: { readonly Name: string };
   readonly Service: { readonly Name: string };
   readonly GatewayKind: 'ingress-gateway' | 'terminating-gateway';
-  /** Of the listener; ingress only, as the next two. */
+  /** The listener's port. This field and the next two apply only to ingress gateways. */
   readonly Port?: number;
   readonly Protocol?: string;
   readonly Hosts?: readonly string[];
-  /** Terminating only, as the next three. */
+  /** This field and the next three apply only to terminating gateways. */
   readonly CAFile?: string;
   readonly CertFile?: string;
   readonly KeyFile?: string;
   readonly SNI?: string;
-  /** The entry does not name the service but says `*`. */
+  /** Whether the service is linked through `*` instead of by name. */
   readonly FromWildcard?: boolean;
 }
 
-/** An instance behind a gateway; without instance when the service has none. */
+/** A service instance behind a gateway. The instance fields are absent if the service has no instances. */
 export interface ServiceInfo {
   readonly Node?: Node;
   readonly Service?: NodeService;

@@ -1,13 +1,13 @@
 /**
- * An intention says who may talk to whom through the mesh: source service, destination service, allow or deny. The most
- * exact one that fits decides.
+ * An intention allows or denies mesh traffic from a source service to a destination service. The most specific matching
+ * intention wins.
  */
 import type { RaftIndex } from './catalog.ts';
 import type { DCRequest, DCSpecificRequest, QueryMeta, WriteRequest } from './query.ts';
 
-/** Stands for every name, and for every namespace. */
+/** Matches every name or namespace. */
 export const wildcard = '*';
-/** The only namespace there is here. */
+/** The only namespace that Portolan supports. */
 export const defaultNamespace = 'default';
 
 export interface Intention extends RaftIndex {
@@ -30,13 +30,13 @@ export interface Intention extends RaftIndex {
   /** RFC 3339. */
   readonly CreatedAt: string;
   readonly UpdatedAt: string;
-  /** BLAKE2b-256 of what it says. */
+  /** The BLAKE2b-256 hash of the intention's contents. */
   readonly Hash: Uint8Array;
 }
 
 export interface IntentionRequest extends WriteRequest {
   readonly Op: 'create' | 'update' | 'delete';
-  /** What is left out has its zero value; `delete` looks at the ID only. */
+  /** Omitted fields have their zero value. `delete` uses only the ID. */
   readonly Intention: Partial<Intention>;
 }
 
@@ -63,11 +63,11 @@ export interface IntentionQueryRequest extends DCRequest {
 type IndexedIntentions = QueryMeta & { readonly Intentions: readonly Intention[] };
 
 export interface IntentionCalls {
-  /** The ID of a new intention; "" for the others. */
+  /** Returns the ID of a new intention, or "" for other operations. */
   'Intention.Apply': { request: IntentionRequest; reply: string };
   'Intention.Get': { request: IntentionQueryRequest; reply: IndexedIntentions };
   'Intention.List': { request: DCSpecificRequest; reply: IndexedIntentions };
-  /** One list per entry of the request, the most exact first; null where nothing fits. */
+  /** Returns one list per request entry with the most specific intention first, or null if nothing matches. */
   'Intention.Match': {
     request: IntentionQueryRequest;
     reply: QueryMeta & { readonly Matches: readonly (readonly Intention[] | null)[] };
@@ -77,22 +77,22 @@ export interface IntentionCalls {
 
 export type IntentionEnds = Pick<Intention, 'SourceNS' | 'SourceName' | 'DestinationNS' | 'DestinationName'>;
 
-/** How many of namespace and name are exact: 0, 1 or 2. A name behind any namespace cannot be. */
+/** Counts how many of namespace and name are exact (0 to 2). A wildcard namespace requires a wildcard name. */
 function exactness(namespace: string, name: string): number {
   if (namespace === wildcard) return 0;
   return name === wildcard ? 1 : 2;
 }
 
-/** 1 to 9, the higher the more exact: the destination decides, then the source. */
+/** Returns 1 to 9, where higher is more specific. The destination takes priority over the source. */
 export function intentionPrecedence(ends: IntentionEnds): number {
   const destination = 3 * (exactness(ends.DestinationNS, ends.DestinationName) + 1);
   return destination - (2 - exactness(ends.SourceNS, ends.SourceName));
 }
 
-/** Above every precedence there is, so that what is left of it has the same number of digits. */
+/** This exceeds every precedence, so that the difference always has the same number of digits. */
 const precedenceBound = 500_000;
 
-/** Sorts in the order in which intentions are listed and tried: the most exact first, then by their ends. */
+/** Returns the sort key for listing and evaluating intentions: most specific first, then by source and destination. */
 export function intentionOrderKey({
   Precedence,
   SourceNS,
@@ -104,19 +104,19 @@ export function intentionOrderKey({
   return [precedenceBound - Precedence, SourceNS, SourceName, DestinationNS, DestinationName, ID].join('\0');
 }
 
-/** The same for two between the same services: names are compared without regard to case, as everywhere in the state. */
+/** Returns a key for the source and destination. It ignores case, as all names in the state store do. */
 export function intentionEndsKey({ SourceNS, SourceName, DestinationNS, DestinationName }: IntentionEnds): string {
   return JSON.stringify([SourceNS, SourceName, DestinationNS, DestinationName].map((name) => name.toLowerCase()));
 }
 
-/** Whether two have the same {@link intentionEndsKey}, without making it. */
+/** Returns whether two intentions have the same {@link intentionEndsKey}, without building the keys. */
 export function sameIntentionEnds(a: IntentionEnds, b: IntentionEnds): boolean {
   return (['SourceNS', 'SourceName', 'DestinationNS', 'DestinationName'] as const).every(
     (field) => a[field].toLowerCase() === b[field].toLowerCase(),
   );
 }
 
-/** Whether the intention is about this source; then its action decides. */
+/** Returns whether the intention applies to this source. */
 export function intentionCoversSource(intention: Intention, namespace: string, name: string): boolean {
   return (
     intention.SourceType === 'consul' &&
@@ -125,7 +125,7 @@ export function intentionCoversSource(intention: Intention, namespace: string, n
   );
 }
 
-/** As people read it: `ALLOW default/web => default/db (ID: …, Precedence: 9)`. */
+/** Formats an intention for display: `ALLOW default/web => default/db (ID: …, Precedence: 9)`. */
 export function intentionText(intention: Intention): string {
   const { SourceNS, SourceName, DestinationNS, DestinationName, ID, Precedence } = intention;
   const ends = `${SourceNS}/${SourceName} => ${DestinationNS}/${DestinationName}`;
@@ -137,7 +137,7 @@ const textBytesMax = 512;
 const metaPairsMax = 64;
 const metaKeyBytesMax = 128;
 
-/** What is wrong with the intention, each in the peer's words; empty when it can be stored. */
+/** Returns the intention's validation errors in Consul's wording, or an empty list if it is valid. */
 export function intentionProblems(
   intention: IntentionEnds & Pick<Intention, 'Description' | 'Meta' | 'Action' | 'SourceType'>,
 ): string[] {

@@ -1,7 +1,6 @@
 /**
- * One address of one network interface of this host, as the agent sees it. Address templates of the configuration
- * (`GetInterfaceIP`) and the advertise decision read the same list, so that what a person configures and what the agent
- * works out can be compared.
+ * One address of a network interface on this host. Address templates (`GetInterfaceIP`) and advertise address detection
+ * use the same list, so that configured and detected addresses are comparable.
  */
 export interface InterfaceAddress {
   /** The interface's name: `eth0`, `ens5`, `lo`. */

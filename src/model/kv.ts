@@ -1,4 +1,4 @@
-/** Keys of the KV store, and what can be done to one. */
+/** Types for KV entries and their operations. */
 import type { ByteString } from '../lib/index.ts';
 import type { RaftIndex } from './catalog.ts';
 import type { WriteRequest } from './query.ts';
@@ -7,7 +7,7 @@ import type { WriteRequest } from './query.ts';
 export interface DirEntry extends RaftIndex {
   readonly LockIndex: number;
   readonly Key: ByteString;
-  /** All 64 bits belong to the client. */
+  /** An opaque value. Clients can use all 64 bits. */
   readonly Flags: bigint;
   /** null and empty are the same on the JSON side (`null`). */
   readonly Value: Uint8Array | null;

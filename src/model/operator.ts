@@ -1,11 +1,11 @@
-/** What operators see of the servers themselves, and autopilot's settings. */
+/** Types for the operator RPCs: the Raft configuration, server health and autopilot settings. */
 import type { RaftIndex } from './catalog.ts';
 import type { DCSpecificRequest, WriteRequest } from './query.ts';
 
 export interface AutopilotConfig extends RaftIndex {
-  /** Whether dead servers leave the configuration when a new one joins. */
+  /** Whether dead servers are removed from the Raft configuration when a new server joins. */
   readonly CleanupDeadServers: boolean;
-  /** A server that has not heard from the leader for longer is unhealthy, ns. */
+  /** A server is unhealthy if its last contact with the leader is older than this, in ns. */
   readonly LastContactThreshold: number;
   /** A server whose log is further behind is unhealthy. */
   readonly MaxTrailingLogs: number;
@@ -17,7 +17,7 @@ export interface AutopilotConfig extends RaftIndex {
   readonly UpgradeVersionTag: string;
 }
 
-/** The peer's own defaults. */
+/** Consul's defaults. */
 export const autopilotDefaults: Omit<AutopilotConfig, keyof RaftIndex> = {
   CleanupDeadServers: true,
   LastContactThreshold: 200e6,
@@ -31,7 +31,7 @@ export const autopilotDefaults: Omit<AutopilotConfig, keyof RaftIndex> = {
 
 export interface AutopilotSetConfigRequest extends WriteRequest {
   readonly Config: AutopilotConfig;
-  /** Only when the stored ModifyIndex is that of `Config`. */
+  /** Writes only if the stored ModifyIndex equals that of `Config`. */
   readonly CAS: boolean;
 }
 
@@ -61,13 +61,13 @@ export interface ServerHealth {
   readonly SerfStatus: 'none' | 'alive' | 'leaving' | 'left' | 'failed';
   readonly Version: string;
   readonly Leader: boolean;
-  /** ns since it heard from the leader. */
+  /** The time since the last contact with the leader, in ns. */
   readonly LastContact: number;
   readonly LastTerm: number;
   readonly LastIndex: number;
   readonly Healthy: boolean;
   readonly Voter: boolean;
-  /** Since when it has been as healthy as it is, ms since 1970. */
+  /** When `Healthy` last changed, in ms since 1970. */
   readonly StableSince: number;
 }
 
@@ -85,10 +85,10 @@ export interface OperatorCalls {
   };
   'Operator.RaftRemovePeerByAddress': { request: RaftRemovePeerRequest; reply: null };
   'Operator.RaftRemovePeerByID': { request: RaftRemovePeerRequest; reply: null };
-  /** Of newer versions: the server with this ID becomes leader, or without one the voter that is furthest. */
+  /** Transfers leadership to the given server, or to the most up-to-date voter. Only newer Consul versions have it. */
   'Operator.TransferLeader': { request: RaftTransferRequest; reply: { readonly Success: boolean } };
   'Operator.AutopilotGetConfiguration': { request: DCSpecificRequest; reply: AutopilotConfig };
-  /** Means something only with CAS. */
+  /** The reply is meaningful only with CAS. */
   'Operator.AutopilotSetConfiguration': { request: AutopilotSetConfigRequest; reply: boolean };
   'Operator.ServerHealth': { request: DCSpecificRequest; reply: OperatorHealth };
 }

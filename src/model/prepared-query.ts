@@ -1,14 +1,14 @@
 /**
- * Prepared queries: a service look-up stored under a name, that may filter, sort by distance, fail over to other
- * datacenters, or stand as a template for all names with a prefix.
+ * A prepared query is a stored, named service lookup. It can filter, sort by distance, fail over to other datacenters,
+ * or act as a template for all names with a prefix.
  */
 import type { CheckServiceNode, RaftIndex } from './catalog.ts';
 import type { DCRequest, DCSpecificRequest, QueryMeta, QuerySource, WriteRequest } from './query.ts';
 
 export interface QueryFailover {
-  /** How many of the nearest other datacenters are asked, >= 0. */
+  /** The number of nearest other datacenters to try, 0 or more. */
   readonly NearestN: number;
-  /** Asked afterwards, in this order. */
+  /** The datacenters to try after the nearest ones, in order. */
   readonly Datacenters: readonly string[] | null;
 }
 
@@ -16,18 +16,18 @@ export interface ServiceQuery {
   readonly Service: string;
   readonly Failover: QueryFailover;
   readonly OnlyPassing: boolean;
-  /** Checks that do not count. */
+  /** The checks to ignore when evaluating health. */
   readonly IgnoreCheckIDs: readonly string[] | null;
   /** A node, `_agent`, `_ip`, or "". */
   readonly Near: string;
-  /** All must be there, those with `!` in front must not. */
+  /** An instance must have all these tags, and none of those prefixed with `!`. */
   readonly Tags: readonly string[] | null;
   readonly NodeMeta: Readonly<Record<string, string>> | null;
   readonly ServiceMeta: Readonly<Record<string, string>> | null;
   readonly Connect: boolean;
 }
 
-/** `Type` "" is no template. */
+/** A query with an empty `Type` is not a template. */
 export interface QueryTemplate {
   readonly Type: string;
   readonly Regexp: string;
@@ -44,7 +44,7 @@ export interface QueryDns {
 export interface PreparedQuery extends RaftIndex {
   readonly ID: string;
   readonly Name: string;
-  /** The query goes with this session; "" = with none. */
+  /** The query is deleted when this session ends. "" means no session. */
   readonly Session: string;
   /** Used for the execution instead of the caller's. */
   readonly Token: string;
@@ -53,9 +53,9 @@ export interface PreparedQuery extends RaftIndex {
   readonly DNS: QueryDns;
 }
 
-/** Shown to those who may not see a query's token. */
+/** Replaces a query's token for callers that may not see it. */
 export const hiddenQueryToken = '<hidden>';
-/** The failure of a look-up; the HTTP layer makes a 404 of it. */
+/** The error message for an unknown query. The HTTP layer turns it into a 404. */
 export const queryNotFound = 'Query not found';
 
 export const preparedQueryOps = ['create', 'update', 'delete'] as const;
@@ -72,12 +72,12 @@ export interface PreparedQuerySpecificRequest extends DCRequest {
 
 export interface PreparedQueryExecuteRequest extends DCRequest {
   readonly QueryIDOrName: string;
-  /** Most instances in the result; 0 = all. */
+  /** The maximum number of instances in the result; 0 = all. */
   readonly Limit?: number;
   readonly Connect?: boolean;
-  /** Where the client is; its Node beats the query's Near. */
+  /** The client's location. Its Node overrides the query's Near. */
   readonly Source?: QuerySource;
-  /** The agent asked, for `_agent`. */
+  /** The agent that received the request, which `_agent` refers to. */
   readonly Agent: QuerySource;
 }
 
@@ -91,9 +91,9 @@ export interface PreparedQueryExecuteReply extends QueryMeta {
   readonly Service: string;
   readonly Nodes: readonly CheckServiceNode[];
   readonly DNS: QueryDns;
-  /** Which one the instances are from. */
+  /** The datacenter that the instances are from. */
   readonly Datacenter: string;
-  /** How many other datacenters were asked. */
+  /** The number of other datacenters that were tried. */
   readonly Failovers: number;
 }
 
@@ -116,6 +116,6 @@ export interface PreparedQueryCalls {
     reply: QueryMeta & { readonly Query: PreparedQuery };
   };
   'PreparedQuery.Execute': { request: PreparedQueryExecuteRequest; reply: PreparedQueryExecuteReply };
-  /** A failover's share: the query as rendered, without another failover. */
+  /** Executes an already rendered query as part of a failover, without failing over again. */
   'PreparedQuery.ExecuteRemote': { request: PreparedQueryExecuteRemoteRequest; reply: PreparedQueryExecuteReply };
 }

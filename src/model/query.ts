@@ -1,4 +1,4 @@
-/** Parts that every read shares. Durations in nanoseconds, as on the wire. */
+/** The options and metadata that all reads share. Durations are in nanoseconds, as on the wire. */
 export interface QueryOptions {
   readonly Token?: string;
   /** > 0 blocks until the result's index is greater. */
@@ -8,21 +8,21 @@ export interface QueryOptions {
   readonly AllowStale?: boolean;
   readonly RequireConsistent?: boolean;
   readonly Filter?: string;
-  /** This and those below are for the agent that asks; servers pass them over. */
+  /** This field and the following ones are for the calling agent. Servers ignore them. */
   readonly UseCache?: boolean;
-  /** A stale answer that is older is asked for again from the leader, ns; 0 = any will do. */
+  /** A staler result is requested again from the leader, in ns. 0 accepts any staleness. */
   readonly MaxStaleDuration?: number;
-  /** Oldest cached answer that will do, ns. */
+  /** The maximum age of a cached result, in ns. */
   readonly MaxAge?: number;
   readonly MustRevalidate?: boolean;
-  /** How much older a cached answer may be when the servers cannot be reached, ns. */
+  /** The maximum age of a cached result if the servers cannot be reached, in ns. */
   readonly StaleIfError?: number;
 }
 
 export interface QueryMeta {
-  /** Never 0 in an answer to a client. */
+  /** This is never 0 in a response to a client. */
   readonly Index: number;
-  /** ns since the answering server heard from the leader. */
+  /** The time since the responding server's last contact with the leader, in ns. */
   readonly LastContact: number;
   readonly KnownLeader: boolean;
 }
@@ -49,8 +49,8 @@ export interface NodeSpecificRequest extends DCRequest {
 }
 
 /**
- * Which instances agents from 1.19 on want of `Health.ServiceNodes`: they filter no more themselves, and without it get
- * all, as older ones do.
+ * The health filters for `Health.ServiceNodes`. Consul 1.19+ agents rely on the server to filter. Requests without a
+ * filter, such as those of older agents, return all instances.
  */
 export const healthFilterTypes = { all: 0, notCritical: 1, passing: 2 } as const;
 

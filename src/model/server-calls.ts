@@ -1,15 +1,15 @@
 /**
- * Calls that only agents and servers make of servers, for replication, proxies and the cluster itself. None of them has
- * a front door of its own here.
+ * The RPCs that only agents and servers call, for replication, proxies and cluster management. None of them is exposed
+ * through the HTTP or DNS API.
  */
 import type { ACLPolicy, ACLRole, ACLToken, LegacyACL } from './acl.ts';
 import type { ExposeConfig, MeshGatewayConfig } from './catalog.ts';
 import type { CARoot, CASignRequest, IssuedCert } from './connect-ca.ts';
 import type { DCRequest, DCSpecificRequest, QueryMeta } from './query.ts';
 
-/** How a server's log stands; the leader asks every 2 s. */
+/** The state of a server's Raft log. The leader polls it every 2 s. */
 export interface ServerStats {
-  /** Go duration since it heard from the leader, `0` on the leader, `never`. */
+  /** The Go duration since the last contact with the leader, `0` on the leader itself, or `never`. */
   readonly LastContact: string;
   readonly LastTerm: number;
   readonly LastIndex: number;
@@ -19,9 +19,9 @@ export interface KeyringRequest extends DCRequest {
   readonly Operation: 'list' | 'install' | 'use' | 'remove';
   /** Base64; "" for `list`. */
   readonly Key: string;
-  /** From a server that has asked its own pools: only the LAN is left. */
+  /** Set by a server that has already queried its own pools, so that the receiver queries only its LAN pool. */
   readonly Forwarded: boolean;
-  /** Through how many other members each answer comes as well, for bad networks. */
+  /** The number of other members that also relay each response, for lossy networks. */
   readonly RelayFactor: number;
   readonly LocalOnly: boolean;
 }
@@ -30,7 +30,7 @@ export interface KeyringResponse {
   readonly WAN: boolean;
   readonly Datacenter: string;
   readonly Segment: string;
-  /** What went wrong, by member. */
+  /** The error messages by member. */
   readonly Messages: Readonly<Record<string, string>> | null;
   /** How many members have each key. */
   readonly Keys: Readonly<Record<string, number>> | null;
@@ -47,7 +47,7 @@ export interface ServiceConfigRequest extends DCRequest {
 
 type FreeMap = Readonly<Record<string, unknown>>;
 
-/** Settings of a service's proxy, put together from its config entries. */
+/** The settings of a service's proxy, merged from its config entries. */
 export interface ServiceConfigResponse extends QueryMeta {
   readonly ProxyConfig: FreeMap | null;
   readonly UpstreamConfigs: Readonly<Record<string, FreeMap | null>> | null;
@@ -58,7 +58,7 @@ export interface ServiceConfigResponse extends QueryMeta {
   readonly Expose: ExposeConfig;
 }
 
-/** What an agent of the time before policies knows a token by. */
+/** The request with which a legacy agent, which predates policies, resolves a token. */
 export interface LegacyPolicyRequest extends DCRequest {
   readonly ACL: string;
   readonly ETag: string;
@@ -78,7 +78,7 @@ export interface CARoots extends QueryMeta {
   readonly Roots: readonly CARoot[];
 }
 
-/** A client agent's certificate and what it needs to trust the others. */
+/** A client agent's certificate and the CA roots that it needs to trust other agents. */
 export interface AutoEncryptReply {
   readonly IssuedCert: IssuedCert;
   readonly ConnectCARoots: CARoots;
@@ -110,9 +110,9 @@ export interface ServerCalls {
   /** Only roles that the caller's token has. */
   'ACL.RoleResolve': { request: DCRequest & { readonly RoleIDs: readonly string[] }; reply: Roles };
   'ACL.GetPolicy': { request: LegacyPolicyRequest; reply: LegacyPolicyResponse };
-  /** Over TLS without client certificate only. */
+  /** This is available only over the TLS connection type that needs no client certificate. */
   'AutoEncrypt.Sign': { request: CASignRequest; reply: AutoEncryptReply };
-  /** Over TLS without client certificate only; both are protobuf. */
+  /** This also uses TLS without a client certificate. The request and the reply are protobuf. */
   'AutoConfig.InitialConfiguration': { request: Uint8Array | null; reply: Uint8Array | null };
 }
 

@@ -1,6 +1,6 @@
 /**
- * `service-intentions`: the config entry in which newer versions say who may talk to one service. Here it is a view of
- * the intentions to that service, which stay the only record, because servers of 1.8 can read nothing else.
+ * `service-intentions` is the config entry in which newer Consul versions define the intentions for one destination.
+ * Here it is only a view of the stored intentions, because Consul 1.8 servers cannot read the entry.
  */
 import { sorting } from '../lib/index.ts';
 import {
@@ -20,11 +20,11 @@ type Meta = Readonly<Record<string, string>>;
 export interface IntentionSource {
   readonly Name?: string;
   readonly Action?: string;
-  /** Rules by path, header and method, in the place of an action. */
+  /** L7 rules by path, header and method, which replace `Action`. */
   readonly Permissions?: unknown;
   readonly Type?: string;
   readonly Description?: string;
-  /** Metadata that this one intention has and others of the entry have not. */
+  /** Metadata of this intention that the entry's other intentions do not share. */
   readonly LegacyMeta?: Meta;
 }
 
@@ -39,7 +39,7 @@ export interface ServiceIntentions {
 
 type Wanted = IntentionEnds & Pick<Intention, 'SourceType' | 'Action' | 'Description'> & { readonly Meta: Meta };
 
-/** What is wrong with the entry; null when it can be written. */
+/** Returns the entry's validation error, or null if it is valid. */
 export function serviceIntentionsProblem(entry: ServiceIntentions): string | null {
   const { Name, Sources = [] } = entry;
   if (Name === '') return 'Name is required';
@@ -61,7 +61,7 @@ export function serviceIntentionsProblem(entry: ServiceIntentions): string | nul
   return null;
 }
 
-/** The intentions that an entry stands for. */
+/** Converts an entry to its intentions. */
 export function intentionsOf({ Name, Meta, Sources = [] }: ServiceIntentions): readonly Wanted[] {
   return Sources.map((source) => ({
     SourceNS: defaultNamespace,
@@ -75,7 +75,7 @@ export function intentionsOf({ Name, Meta, Sources = [] }: ServiceIntentions): r
   }));
 }
 
-/** Those that an entry of this name is about: other namespaces have no place in it. */
+/** Returns the intentions that belong to the entry with this name. Those in other namespaces are excluded. */
 export function intentionsTo(name: string, all: readonly Intention[]): readonly Intention[] {
   return all.filter((one) => hasEntry(one) && one.DestinationName.toLowerCase() === name.toLowerCase());
 }
@@ -84,7 +84,7 @@ function hasEntry({ SourceNS, DestinationNS }: IntentionEnds): boolean {
   return SourceNS === defaultNamespace && DestinationNS === defaultNamespace;
 }
 
-/** The work of putting together the intentions of each entry, by the names of those. */
+/** Groups intentions by destination, in time slices. The groups are sorted by name. */
 export function* groupingIntentions(all: readonly Intention[]): Generator<void, readonly (readonly Intention[])[]> {
   const groups = new Map<string, Intention[]>();
   for (const one of all) {
@@ -99,7 +99,7 @@ export function* groupingIntentions(all: readonly Intention[]): Generator<void, 
   return names.map((name) => groups.get(name)!);
 }
 
-/** The entry that the intentions to one service amount to. */
+/** Renders the intentions for one destination as a config entry. */
 export function serviceIntentionsView(intentions: readonly Intention[]): Readonly<Record<string, unknown>> {
   const [first] = intentions;
   const shared = intentions.every(({ Meta }) => sameMeta(Meta, first?.Meta ?? null));
@@ -130,9 +130,9 @@ function sameMeta(a: Intention['Meta'], b: Intention['Meta']): boolean {
 type Change = Pick<IntentionRequest, 'Op' | 'Intention'>;
 
 /**
- * The writes that turn the intentions to a service into the wanted ones. They are made one after the other, in an order
- * in which every source goes from what it might do to what it may do in one step: exact ones are written first, then the
- * wildcard, and exact ones that go are taken out last.
+ * Returns the writes that turn a destination's current intentions into the desired ones. They are applied one at a
+ * time, in an order that changes each source from its old to its new permission in one step. Exact sources are written
+ * first, then the wildcard, and exact sources are deleted last.
  */
 export function changesTo(standing: readonly Intention[], wanted: readonly Wanted[]): readonly Change[] {
   const before = new Map(standing.map((one) => [one.SourceName.toLowerCase(), one]));

@@ -1,11 +1,11 @@
 /**
- * A session says that somebody is alive, and locks are held in its name: it ends with its node, with any check it is
- * bound to, or when nobody renews it in time, and what it held is free again.
+ * A session represents a live client and holds its locks. It ends when its node or one of its checks fails, or when it
+ * is not renewed in time. Its locks are then released.
  */
 import type { RaftIndex } from './catalog.ts';
 import type { DCRequest, WriteRequest } from './query.ts';
 
-/** What becomes of the keys a session holds when it ends: their locks are released, or the keys go with it. */
+/** What happens to a session's keys when it ends: either their locks are released or the keys are deleted. */
 export const sessionBehaviors = ['release', 'delete'] as const;
 export type SessionBehavior = (typeof sessionBehaviors)[number];
 
@@ -20,30 +20,32 @@ export interface Session extends RaftIndex {
   readonly ID: string;
   readonly Name: string;
   readonly Node: string;
-  /** How long after its end its locks stay closed, ns. Stored as given; {@link lockDelayNsMax} counts at most. */
+  /**
+   * How long locks cannot be reacquired after the session ends, in ns. It takes effect up to {@link lockDelayNsMax}.
+   */
   readonly LockDelay: number;
   readonly Behavior: SessionBehavior;
-  /** Go duration; "" or zero = it lives until something ends it. */
+  /** A Go duration. "" or zero means that the session does not expire. */
   readonly TTL: string;
-  /** Ids of checks that it is bound to; any of them turning critical ends it. */
+  /** The IDs of the session's checks. The session ends if any of them becomes critical. */
   readonly NodeChecks: readonly string[] | null;
   readonly ServiceChecks: readonly SessionServiceCheck[] | null;
-  /** The same in the form of clients before 1.7. */
+  /** The check IDs in the format of clients before Consul 1.7. */
   readonly Checks: readonly string[] | null;
 }
 
-/** Longest time that a lock stays closed after its session ended, ns. */
+/** The maximum effective lock delay, in ns. */
 export const lockDelayNsMax = 60e9;
 
 export interface SessionRequest extends WriteRequest {
   readonly Op: 'create' | 'destroy';
-  /** What is left out has its zero value; `destroy` looks at the ID only. */
+  /** Omitted fields have their zero value. `destroy` uses only the ID. */
   readonly Session: Partial<Omit<Session, 'Behavior'>> & { readonly Behavior?: string };
 }
 
 export interface SessionSpecificRequest extends DCRequest {
   readonly SessionID: string;
-  /** The same, for and from servers before 1.7. */
+  /** The session ID under the name that servers before Consul 1.7 use. */
   readonly Session?: string;
 }
 

@@ -1,6 +1,7 @@
 /**
- * Who a certificate of the mesh belongs to, as the URI inside it says: `spiffe://TRUST-DOMAIN/ns/NS/dc/DC/svc/SERVICE`
- * for a service, `/agent/client/dc/DC/id/NODE` for an agent, nothing behind the trust domain for an authority.
+ * Parses and formats the SPIFFE URI that identifies the owner of a mesh certificate. A service has
+ * `spiffe://TRUST-DOMAIN/ns/NS/dc/DC/svc/SERVICE`, an agent has the path `/agent/client/dc/DC/id/NODE`, and a CA has no
+ * path.
  */
 export type SpiffeId =
   | {
@@ -16,7 +17,7 @@ export type SpiffeId =
 const servicePath = /^\/ns\/([^/]+)\/dc\/([^/]+)\/svc\/([^/]+)$/;
 const agentPath = /^\/agent\/client\/dc\/([^/]+)\/id\/([^/]+)$/;
 
-/** null when `text` is no such URI. */
+/** Returns null if `text` is not a valid SPIFFE ID. */
 export function parseSpiffeId(text: string): SpiffeId | null {
   const parts = /^spiffe:\/\/([^/?#]+)(\/[^?#]*)?$/.exec(text);
   if (parts === null) return null;
@@ -37,7 +38,7 @@ export function parseSpiffeId(text: string): SpiffeId | null {
   }
 }
 
-/** The opposite of {@link parseSpiffeId}. */
+/** The inverse of {@link parseSpiffeId}. */
 export function spiffeUri(id: SpiffeId): string {
   const part = encodeURIComponent;
   switch (id.kind) {

@@ -1,12 +1,12 @@
 /**
- * What lists of a whole datacenter show: a short line for each service and node. A datacenter of ten thousand services
- * has a hundred times as much in its records, and a page asks anew after each change.
+ * Summarizes each service and node for datacenter-wide lists. With ten thousand services the full records are a hundred
+ * times as large, and the UI fetches the list again after each change.
  */
 import { WideSet } from '../lib/index.ts';
 import type { CheckServiceNode, HealthCheck, NodeInfo } from './catalog.ts';
 import type { DCSpecificRequest, QueryMeta } from './query.ts';
 
-/** Instances, or a node's checks, that are in trouble; each counts once, as the worst thing said of it. */
+/** Counts the unhealthy instances of a service or checks of a node. Each counts once, under its worst status. */
 interface Trouble {
   readonly Critical: number;
   readonly Warning: number;
@@ -15,9 +15,9 @@ interface Trouble {
 export interface ServiceSummary extends Trouble {
   readonly Name: string;
   readonly Instances: number;
-  /** On how many nodes. */
+  /** The number of nodes that have an instance. */
   readonly Nodes: number;
-  /** Of all instances. */
+  /** The union of the tags of all instances. */
   readonly Tags: readonly string[];
 }
 
@@ -25,23 +25,23 @@ export interface NodeSummary extends Trouble {
   readonly Node: string;
   readonly Address: string;
   readonly Instances: number;
-  /** Names of services on it: the first few of {@link NodeSummary.ServiceCount}. */
+  /** The names of the node's first few services, out of {@link NodeSummary.ServiceCount}. */
   readonly Services: readonly string[];
   readonly ServiceCount: number;
 }
 
 export interface SummaryCalls {
-  /** Portolan's own: other servers do not know it. Only for who may read every service and node. */
+  /** This RPC is specific to Portolan. It requires read access to every service and node. */
   'Internal.Summary': {
     request: DCSpecificRequest;
     reply: QueryMeta & { readonly Services: readonly ServiceSummary[]; readonly Nodes: readonly NodeSummary[] };
   };
 }
 
-/** As many names as a line has room for. */
+/** The number of service names that fit into a row. */
 const namesMax = 3;
 
-/** Yields after each record, of which there may be many. */
+/** Summarizes a service, yielding after each instance. */
 export function* summarizingService(instances: readonly CheckServiceNode[]): Generator<void, ServiceSummary> {
   const tags = new Set<string>();
   const nodes = new WideSet<string>();
@@ -61,7 +61,7 @@ export function* summarizingService(instances: readonly CheckServiceNode[]): Gen
   });
 }
 
-/** Yields after each record, of which there may be many. */
+/** Summarizes a node, yielding after each service and check. */
 export function* summarizingNode({ Node, Address, Services, Checks }: NodeInfo): Generator<void, NodeSummary> {
   const names = new WideSet<string>();
   const first: string[] = [];

@@ -1,31 +1,31 @@
-/** What happened on a host, as its agent tells it (`/v1/agent/timeline`). */
+/** The events on a host, as its agent reports them at `/v1/agent/timeline`. */
 export type TimelineKind =
-  /** A container. */
+  /** Container events. */
   | 'started'
   | 'stopping'
   | 'ended'
-  /** A service. */
+  /** Service events. */
   | 'registered'
   | 'moved'
   | 'gone'
-  /** A check. */
+  /** A check changed its status. */
   | 'turned';
 
 export interface TimelineEvent {
-  /** Rises with every event; begins anew with the agent. */
+  /** Increases with every event, and resets when the agent restarts. */
   readonly index: number;
   /** Wall time, ms. */
   readonly at: number;
   readonly kind: TimelineKind;
-  /** Name of the container; "" for what was registered in another way. */
+  /** The container's name, or "" if the service was not registered from a container. */
   readonly container: string;
   /** Name and ID of the service; "" for events of a container and for checks of the node. */
   readonly service: string;
   readonly serviceId: string;
-  /** Of a container. */
+  /** Set for container events. */
   readonly image?: string;
   readonly exitCode?: number;
-  /** Of a check: its name, what it was and is, and what it said. */
+  /** Set for check events: the check's name, its old and new status, and its output. */
   readonly check?: string;
   readonly from?: string;
   readonly to?: string;

@@ -1,6 +1,6 @@
 /**
- * Transactions: up to a request's size of operations on keys, nodes, services and checks that are applied together or
- * not at all.
+ * A transaction is a list of operations on keys, nodes, services and checks that are applied atomically. Only the
+ * request size limits their number.
  */
 import type { HealthCheck, Node, NodeService, RaftIndex } from './catalog.ts';
 import type { IntentionRequest } from './intention.ts';
@@ -13,10 +13,10 @@ export const txnKvReadVerbs = ['get', 'get-tree', 'check-session', 'check-index'
 /** Verbs of nodes, services and checks. */
 export const txnCatalogVerbs = ['get', 'set', 'cas', 'delete', 'delete-cas'] as const;
 
-/** A record as an operation gives it: ModifyIndex is what `cas` and `delete-cas` compare, 0 = must not exist. */
+/** A record in an operation. `cas` and `delete-cas` compare its ModifyIndex, where 0 means that it must not exist. */
 type Given<T extends RaftIndex> = Omit<T, keyof RaftIndex> & Partial<RaftIndex>;
 
-/** Verbs come from outside and may be any text. */
+/** `Verb` is unvalidated input and may be any string. */
 export interface TxnKVOp {
   readonly Verb: string;
   readonly DirEnt: KVSRequest['DirEnt'];
@@ -29,7 +29,7 @@ export interface TxnNodeOp {
 
 export interface TxnServiceOp {
   readonly Verb: string;
-  /** Name of the node it is on. */
+  /** The name of the service's node. */
   readonly Node: string;
   readonly Service: Given<NodeService>;
 }
@@ -45,9 +45,9 @@ export interface TxnSessionOp {
   readonly Session: Partial<Session>;
 }
 
-/** One of them is given. */
+/** Exactly one field is set. */
 export interface TxnOp {
-  /** Only servers send it; HTTP has no way to. */
+  /** Only servers send this. The HTTP API does not support it. */
   readonly Intention?: IntentionRequest | null;
   readonly KV?: TxnKVOp | null;
   readonly Node?: TxnNodeOp | null;
@@ -77,7 +77,7 @@ export type TxnResult =
   | { readonly Service: NodeService }
   | { readonly Check: HealthCheck };
 
-/** One of the lists is null: nothing was applied, or nothing failed. */
+/** Results is null if nothing was applied, and Errors is null if nothing failed. */
 export interface TxnResponse {
   readonly Results: readonly TxnResult[] | null;
   readonly Errors: readonly TxnError[] | null;
@@ -85,7 +85,7 @@ export interface TxnResponse {
 
 export type TxnReadResponse = TxnResponse & QueryMeta;
 
-/** Whether the operation leaves everything as it is. What is not known to write counts as a read for keys only. */
+/** Returns whether an operation is read-only. An unknown verb counts as a read only in KV operations. */
 export function isTxnRead(op: TxnOp): boolean {
   if (op.KV) return !(txnKvWriteVerbs as readonly string[]).includes(op.KV.Verb);
   const other = op.Node ?? op.Service ?? op.Check;

@@ -1,4 +1,4 @@
-/** User events: short messages to every agent of a datacenter, for scripts that wait for them. */
+/** User events are short messages to every agent in a datacenter, which can trigger watch handlers. */
 import type { DCRequest, QueryMeta } from './query.ts';
 
 export interface UserEvent {
@@ -6,30 +6,30 @@ export interface UserEvent {
   readonly ID: string;
   readonly Name: string;
   readonly Payload: Uint8Array | null;
-  /** Regular expressions that say which agents the event is for; "" for all of them. */
+  /** Regular expressions that select the agents that the event is for. "" matches all. */
   readonly NodeFilter: string;
   readonly ServiceFilter: string;
   /** Narrows ServiceFilter. */
   readonly TagFilter: string;
   readonly Version: number;
-  /** Lamport time of the message that brought it; 0 before it was sent. */
+  /** The Lamport time of the gossip message, or 0 before the event is sent. */
   readonly LTime: number;
 }
 
-/** Version of the payload's form. */
+/** The version of the payload format. */
 export const userEventVersion = 1;
-/** What the name of an event's message begins with. */
+/** The prefix of the event's name in gossip. */
 export const userEventPrefix = 'consul:event:';
-/** Name and payload of a message together, bytes. */
+/** The maximum combined size of an event's name and payload, in bytes. */
 export const userEventBytesMax = 512;
 
 export interface EventFireRequest extends DCRequest {
   readonly Name: string;
-  /** Made by the agent that fires, opaque to the servers. */
+  /** Encoded by the agent that fires the event, and opaque to the servers. */
   readonly Payload: Uint8Array;
 }
 
 export interface UserEventCalls {
-  /** Sends an event to every agent of the datacenter; any server does. */
+  /** Broadcasts an event to every agent in the datacenter. Any server can handle it. */
   'Internal.EventFire': { request: EventFireRequest; reply: QueryMeta };
 }

@@ -1,6 +1,4 @@
-/**
- * What a config entry must be like by itself, before it is looked at together with others. The texts are the peer's.
- */
+/** Normalizes and validates a single config entry, without regard to other entries. The error messages are Consul's. */
 import { formatGoDuration } from '../codec/index.ts';
 import {
   type ConfigEntryBody,
@@ -15,11 +13,11 @@ import {
 } from './config-entry.ts';
 import { defaultNamespace, wildcard } from './intention.ts';
 
-/** Weights count in hundredths of a percent. */
+/** Weights have a resolution of 0.01 percent. */
 const weightScale = 100;
 const weightSum = 100;
 
-/** A weight as it counts: cut behind the second decimal. */
+/** Truncates a weight to two decimals. */
 export function normalSplitWeight(weight: number): number {
   return scaled(weight) / weightScale;
 }
@@ -28,7 +26,7 @@ function scaled(weight: number): number {
   return Math.trunc(Math.fround(weight) * weightScale);
 }
 
-/** Puts what may be written in several ways into the one that is stored. */
+/** Converts an entry to the canonical form in which it is stored. */
 export function normalConfigEntry<E extends ConfigEntryBody>(entry: E): E;
 export function normalConfigEntry(entry: ConfigEntryBody): ConfigEntryBody {
   switch (entry.Kind) {
@@ -75,7 +73,7 @@ function normalRoute(route: Route): Route {
   };
 }
 
-/** Why the (normal) entry cannot be stored; null when it can. */
+/** Returns the validation error of a normalized entry, or null if it is valid. */
 export function configEntryProblem(entry: ConfigEntryBody): string | null {
   switch (entry.Kind) {
     case 'service-router':
@@ -84,7 +82,7 @@ export function configEntryProblem(entry: ConfigEntryBody): string | null {
       return nameProblem(entry) ?? splitterProblem(entry);
     case 'service-resolver':
       return nameProblem(entry) ?? resolverProblem(entry);
-    // Of the others the peer notices late that they have no name, each in its place.
+    // For these kinds Consul detects a missing name later, with a different message in each case.
     case 'service-defaults':
       return nameProblem(entry, noService);
     case 'ingress-gateway':
@@ -172,7 +170,7 @@ function splitterProblem({ Name, Splits = [] }: Pick<ServiceSplitter, 'Name' | '
 
 const subsetNameMax = 63;
 
-/** Subsets become labels of names that certificates carry. */
+/** Subset names become DNS labels in certificates, so they must be valid labels. */
 function subsetProblem(name: string): string | null {
   if (name === '') return 'Subset defined with empty name';
   const invalid = `Subset ${quoted(name)} is invalid: must be`;
@@ -260,7 +258,7 @@ function listenerProblem(
   });
 }
 
-/** A name as DNS holds it (RFC 1035 §2.3.4); a final dot may stand. */
+/** Matches a valid DNS name (RFC 1035 §2.3.4) with an optional final dot. */
 const domainName = /^(?:[^.]{1,63}\.)*[^.]{1,63}\.?$/;
 const domainNameMax = 254;
 

@@ -1,7 +1,7 @@
 /**
- * What makes a service or check definition unacceptable, whoever wrote it: HTTP body, file or container label. Every
- * function returns the text of the problem, or null. The texts are Consul's, because clients match on them; what
- * depends on the agent's state (unknown ServiceID, scripts disabled) is not here.
+ * Validates service and check definitions from any source: an HTTP body, a file or container labels. Each function
+ * returns an error message or null. The messages are Consul's, because clients match on them. Checks that depend on the
+ * agent's state (unknown ServiceID, scripts disabled) are done elsewhere.
  */
 import { multiErrorText, hostPort } from '../lib/index.ts';
 import { type CheckStatus, checkStatuses, type NodeService, type ServiceAddress, type Weights } from './catalog.ts';
@@ -16,7 +16,7 @@ const metaReservedPrefix = 'consul-';
 /** Highest weight a DNS SRV record can carry. */
 const weightMax = 65_535;
 
-/** Address upstreams listen on unless told otherwise. */
+/** The default listen address of an upstream. */
 const upstreamBindAddressDefault = '127.0.0.1';
 
 export const connectProxyKind = 'connect-proxy';
@@ -27,14 +27,14 @@ export function isCheckStatus(status: string): status is CheckStatus {
   return (checkStatuses as readonly string[]).includes(status);
 }
 
-/** Whether the address means "every interface", which nobody can connect to. */
+/** Returns whether the address is a wildcard, which clients cannot connect to. */
 export function isAnyAddress(address: string): boolean {
   return address === '0.0.0.0' || address === '::' || address === '[::]';
 }
 
 /**
- * Everything wrong with a service definition that can be told without the agent's state: the text of a 400 answer.
- * `definition.name` may be empty here, that is one of the problems.
+ * Validates a service definition without the agent's state, and returns the message for a 400 response or null. An
+ * empty `definition.name` is reported as an error.
  */
 export function serviceDefinitionProblem(definition: ServiceDefinition): string | null {
   if (definition.name === '') return 'Missing service name';
@@ -84,7 +84,7 @@ function checksProblem(checks: readonly CheckDefinition[]): string | null {
   return null;
 }
 
-/** Everything wrong with a stand-alone check definition: the text of a 400 answer. */
+/** Validates a standalone check definition, and returns the message for a 400 response or null. */
 export function checkDefinitionProblem(definition: CheckDefinition): string | null {
   if ((definition.name ?? '') === '') return 'Missing check name';
   const oversized = definedFieldProblem(definition);
@@ -94,7 +94,7 @@ export function checkDefinitionProblem(definition: CheckDefinition): string | nu
   return problem === null ? null : `Invalid check: ${problem}`;
 }
 
-/** Whether the parts of a check make one of the known kinds, without the name. */
+/** Validates that a check's fields form one of the supported kinds. The name is not checked. */
 export function checkKindProblem(check: CheckDefinition): string | null {
   const given = (text: string | undefined): boolean => text !== undefined && text !== '';
   const interval = check.intervalMs ?? 0;
@@ -113,8 +113,8 @@ export function checkKindProblem(check: CheckDefinition): string | null {
 }
 
 /**
- * Metadata of a service, or of a node.
- * @param options.reserved whether names may have the prefix that is reserved: one may ask for them, not set them.
+ * Validates the metadata of a service or node.
+ * @param options.reserved whether keys may have the reserved prefix. Users may filter on such keys but not set them.
  */
 export function metaProblem(
   meta: Readonly<Record<string, string>>,
@@ -150,7 +150,7 @@ export function weightsProblem(weights: Weights): string | null {
   return null;
 }
 
-/** Tagged addresses whose name promises a family must be literals of it. */
+/** Validates that addresses with an `_ipv4` or `_ipv6` tag are IP literals of that family. */
 export function taggedAddressesProblem(addresses: Readonly<Record<string, ServiceAddress>>): string | null {
   for (const [tag, { Address }] of Object.entries(addresses)) {
     const family = tag === 'lan_ipv4' || tag === 'wan_ipv4' ? 4 : tag === 'lan_ipv6' || tag === 'wan_ipv6' ? 6 : 0;
@@ -187,8 +187,8 @@ export function ipFamily(address: string): 0 | 4 | 6 {
 }
 
 /**
- * The rules of proxies and gateways; the catalog applies them to what it is given, the agent to what it will give.
- * @returns a list for `multiErrorText`, empty when all is well.
+ * Validates the rules for proxies and gateways. Both the catalog and the agent apply them.
+ * @returns the problems for `multiErrorText`, or an empty list if the service is valid.
  */
 export function kindProblems(
   service: Pick<NodeService, 'Kind' | 'Port' | 'Connect'> &

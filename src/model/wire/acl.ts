@@ -207,7 +207,7 @@ export const legacyPolicyResponse = record<LegacyPolicyResponse>(
   metaOnWire,
 );
 
-/** A request for one thing by name or id, its field in front of the rest. */
+/** Creates the shape of a write request with one specific field, which precedes the common fields. */
 export function writeOf<K extends string, T>(field: K, shape: Shape<T>): Shape<WriteRequest & Readonly<Record<K, T>>> {
   return record<WriteRequest & Readonly<Record<string, unknown>>>({
     [field]: shape,
@@ -223,7 +223,7 @@ export function readOf<K extends string, T>(field: K, shape: Shape<T>): Shape<DC
   } as never) as Shape<unknown> as Shape<DCRequest & Readonly<Record<K, T>>>;
 }
 
-/** A reply with one field beside what every reply says. */
+/** Creates the shape of a reply with one field in addition to the query metadata. */
 export function replyOf<K extends string, T>(field: K, shape: Shape<T>): Shape<QueryMeta & Readonly<Record<K, T>>> {
   return record<QueryMeta & Readonly<Record<string, unknown>>>(
     { [field]: shape, ...queryMetaFields } as never,

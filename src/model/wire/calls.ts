@@ -1,6 +1,5 @@
 /**
- * The form of every named call on the wire: what is sent, what comes back. The tables are complete: a call without a
- * row does not compile.
+ * The wire shapes of the request and reply of every RPC. The tables are exhaustive, so a missing RPC does not compile.
  */
 import { empty, nil, opt, record, type Shape, shapes } from '../../codec/index.ts';
 import type { ByName, CallName, CallReply, CallRequest, Calls } from '../calls.ts';
@@ -53,7 +52,7 @@ type NodeServices = NonNullable<Calls['Catalog.NodeServices']['reply']['NodeServ
 type NodeServiceList = Calls['Catalog.NodeServiceList']['reply']['NodeServices'];
 type TokenReply = CallReply<'ACL.TokenRead'>;
 
-/** Calls without arguments of their own. */
+/** The request shape of RPCs that take no arguments. */
 const noArguments: Shape<QueryOptions> = {
   write: (writer) => writer.mapHeader(0),
   read: (reader) => {
@@ -68,13 +67,13 @@ const copies = record<CallReply<'Internal.Copies'>>({
   Copies: rows(record<CopyState>({ What: str, LastSuccess: str, Error: str })),
 });
 
-/** The whole request of the log is sent, of which the configuration counts. */
+/** The wire request is a complete CA Raft command, but only its configuration is used. */
 const configurationSet = record<CallRequest<'ConnectCA.ConfigurationSet'>>(
   { Datacenter: str, Config: connect.unnamedCaConfiguration, Token: parts.writeFields.Token },
   { Op: str, Index: index, Roots: list(connect.caRoot), ProviderState: nullable(connect.caProviderState) },
 );
 
-/** The peer writes maps in any order. */
+/** Consul writes maps in any order, so the reader sorts them. */
 function byName<T>(item: Shape<T>): Shape<ByName<T>> {
   const read = fullMap(item);
   return {
@@ -90,7 +89,7 @@ function byName<T>(item: Shape<T>): Shape<ByName<T>> {
   };
 }
 
-/** Every call of a front door. */
+/** The RPCs that the HTTP and DNS APIs use. */
 export const callShapes: { readonly [M in CallName]: CallShape<CallRequest<M>, CallReply<M>> } = {
   'Status.Ping': { request: noArguments, reply: empty },
   'Status.Leader': { request: dcSpecific, reply: str },
@@ -251,7 +250,7 @@ export const callShapes: { readonly [M in CallName]: CallShape<CallRequest<M>, C
   },
 };
 
-/** Every call without a front door. */
+/** The RPCs that only agents and servers use. */
 export const serverCallShapes: {
   readonly [M in ServerCallName]: CallShape<ServerCalls[M]['request'], ServerCalls[M]['reply']>;
 } = {

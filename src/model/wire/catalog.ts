@@ -70,7 +70,7 @@ export const proxyConfig = record<ConnectProxyConfig>({
   MeshGateway: meshGateway,
   Expose: expose,
 });
-/** Nobody sends the definition of a sidecar to a server: the agent has made a service of it. */
+/** A sidecar definition is never sent to a server, because the agent registers it as a separate service. */
 export const serviceConnect = record<ServiceConnect>({ Native: opt(bool) }, { SidecarService: nil });
 
 const serviceFields = {
@@ -88,7 +88,7 @@ const serviceFields = {
   Connect: serviceConnect,
   LocallyRegisteredAsSidecar: opt(bool),
 };
-/** Last, as arrays tell fields by their place. */
+/** These fields come last, because the array encoding identifies fields by position. */
 const newerServiceFields = { SocketPath: newer(str), Locality: newer(nullable(locality)) };
 export const nodeService = record<NodeService>({ ...serviceFields, ...raftIndexFields, ...newerServiceFields });
 export const givenService = record<Given<NodeService>>({

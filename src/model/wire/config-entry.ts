@@ -1,6 +1,6 @@
 /**
- * Config entries on the wire. These bodies marshal themselves: a raw string in which the kind stands in front of what
- * it describes, and `proxy-defaults` entries are raw strings once more.
+ * Config entries on the wire. These types have custom marshaling: a raw string that contains the kind followed by the
+ * entry. A `proxy-defaults` entry is nested in a second raw string.
  */
 import {
   converted,
@@ -40,10 +40,10 @@ import { metaOnWire, queryMeta, queryMetaFields, queryOptionsFields, raftIndexFi
 
 const { any, bool, durationNs, float32, fullList, index, int, list, map, nullable, str, wrapped } = shapes;
 
-/** Digits that tell every float32 from its neighbours. */
+/** The number of significant digits that uniquely identifies every float32. */
 const float32DigitsMax = 9;
 
-/** A float32 as people wrote it: 33.33, not the double nearest to what the wire has. */
+/** Decodes a float32 to its shortest decimal form, such as 33.33, instead of the nearest double. */
 export const weight: Shape<number> = converted<number, number>(float32, {
   to: (value) => value,
   from: (wire) => {
@@ -174,7 +174,7 @@ const entryShapes: { readonly [K in ConfigEntryKind]: Shape<ConfigEntryOf<K>> } 
   }),
 };
 
-/** @throws MsgpackError for a kind that there is not. */
+/** @throws MsgpackError for an unknown kind. */
 export function entryShape(kind: string): Shape<ConfigEntry> {
   if (!isConfigEntryKind(kind)) throw new MsgpackError(`invalid config entry kind: ${kind}`);
   return entryShapes[kind] as Shape<unknown> as Shape<ConfigEntry>;
@@ -182,13 +182,13 @@ export function entryShape(kind: string): Shape<ConfigEntry> {
 
 function readEntry(reader: MsgpackReader, kind: string): ConfigEntry {
   const entry = entryShape(kind).read(reader);
-  // Only the kind in front counts: agents leave the entry's own empty when they delete it.
+  // The kind prefix is authoritative, because agents leave the entry's Kind empty in a delete request.
   return entry.Kind === kind ? entry : ({ ...entry, Kind: kind } as ConfigEntry);
 }
 
 /**
- * A raw string of several values one after the other.
- * @param zero what an empty one says; none is refused.
+ * Creates the shape of a raw string that contains several consecutive values.
+ * @param zero the value of an empty string. If it is undefined, an empty string is rejected.
  */
 function sequence<T>(
   write: (writer: MsgpackWriter, value: T) => void,
@@ -252,7 +252,7 @@ export const configEntryQuery = record<ConfigEntryQuery>({
   ...queryOptionsFields,
 });
 
-/** What an empty reply says. */
+/** The query metadata of an empty reply. */
 const noMeta: QueryMeta = { Index: 0, LastContact: 0, KnownLeader: false };
 
 type EntryReply = QueryMeta & { readonly Entry: ConfigEntry | null };
@@ -271,7 +271,7 @@ export const configEntryResponse = sequence<EntryReply>(
 );
 
 type EntriesReply = QueryMeta & { readonly Kind: string; readonly Entries: readonly ConfigEntry[] };
-/** Entries of one kind; each carries its own in a list of all kinds, which the peer cannot read back. */
+/** A list of entries of one kind. In a list of all kinds each entry uses its own shape, which Consul cannot decode. */
 function entriesShape(kind: string): Shape<EntriesReply> {
   const entry: Shape<ConfigEntry> = {
     write: (writer, value) => entryShape(value.Kind).write(writer, value),
@@ -295,7 +295,7 @@ export const indexedConfigEntries = sequence<EntriesReply>(
   { ...noMeta, Kind: '', Entries: [] },
 );
 
-/** Entries of all kinds, each with its kind in front. */
+/** A list of entries of all kinds, each prefixed with its kind. */
 export const indexedGenericConfigEntries = sequence<QueryMeta & { readonly Entries: readonly ConfigEntry[] }>(
   (writer, { Entries, ...meta }) => {
     writer.int(Entries.length);

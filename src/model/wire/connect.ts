@@ -58,7 +58,7 @@ const configFields = { ClusterID: str, ...settingsFields };
 export const caConfiguration = record<CAConfiguration>({ ...configFields, ...raftIndexFields });
 type GivenConfig = Omit<CAConfiguration, keyof RaftIndex> & Partial<RaftIndex>;
 export const givenCaConfiguration = record<GivenConfig>({ ...configFields, ...givenIndexFields });
-/** Of a request: the cluster keeps its id. */
+/** The configuration in a request. Its ClusterID is ignored, because the cluster keeps its ID. */
 export const unnamedCaConfiguration = record<Omit<CAConfiguration, keyof RaftIndex | 'ClusterID'>>(settingsFields, {
   ClusterID: str,
   ...raftIndexFields,
@@ -72,7 +72,7 @@ export const caProviderState = record<CAProviderState>({
   ...givenIndexFields,
 });
 
-/** All that an operation may need; each has its part. */
+/** The union of the fields of all operations. Each operation uses only some of them. */
 interface WireCaRequest {
   readonly Op: CARequest['Op'];
   readonly Datacenter: string;
@@ -114,7 +114,7 @@ export const issuedCert = record<IssuedCert>({
   ...raftIndexFields,
 });
 
-/** Its hash is never nil in memory. */
+/** Bytes that are never null in memory. An empty array is nil on the wire. */
 export const someBytes: Shape<Uint8Array> = converted<Uint8Array, Uint8Array | null>(bytes, {
   to: (value) => (value.length === 0 ? null : value),
   from: (value) => value ?? new Uint8Array(),

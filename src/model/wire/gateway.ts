@@ -58,7 +58,7 @@ export const summary = record<SummaryCalls['Internal.Summary']['reply']>(
   metaOnWire,
 );
 const { NodeMetaFilters: _, Datacenter, ...restFields } = dcSpecificFields;
-/** Nobody can filter it by node metadata. */
+/** This request has no node metadata filter. */
 export const serviceDumpRequest = record<Omit<ServiceDumpRequest, 'NodeMetaFilters'>>({
   Datacenter,
   ServiceKind: opt(str),

@@ -1,4 +1,4 @@
-/** Every record and call in the msgpack of the peer: one shape each, for both directions. */
+/** The shapes that encode and decode every record and RPC in Consul's msgpack format. */
 export {
   aclAuthMethod,
   aclBindingRule,

@@ -88,7 +88,7 @@ export const coordinate = record<Coordinate>({
   Adjustment: float64,
   Height: float64,
 });
-/** A nil coordinate is none: it has no dimension, so it goes nowhere. */
+/** A nil coordinate decodes to one without dimensions, which is never used. */
 export const nodeCoordinate = record<NodeCoordinate>({ Node: str, Segment: str, Coord: coordinate });
 export const coordinateUpdate = record<CoordinateUpdateRequest>({
   Datacenter: str,

@@ -1,4 +1,4 @@
-/** What operators and servers ask about servers, on the wire. */
+/** The operator and server status RPCs on the wire. */
 import { converted, goZeroTime, opt, record, shapes, text } from '../../codec/index.ts';
 import { memberStatus } from '../member.ts';
 import type {
@@ -65,7 +65,7 @@ const serfStatus = converted<ServerHealth['SerfStatus'], number>(int, {
   to: (name) => memberStatus[name],
   from: (number) => statusNames.find((name) => memberStatus[name] === number) ?? 'none',
 });
-/** ms since 1970; what the wire has of ns beyond is cut off. */
+/** A time in ms since 1970. Finer precision on the wire is truncated. */
 const wallMs = converted<number, string>(localTime, {
   to: (ms) => (ms === zeroTimeMs ? goZeroTime : new Date(ms).toISOString()),
   from: (text) => Date.parse(text),

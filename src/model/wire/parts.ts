@@ -1,6 +1,6 @@
 /**
- * The parts that requests and replies share. Fields stand in Go's order of declaration; what the wire has and memory
- * has not is in the second table of a `record`.
+ * The fields that requests and replies share, in Go's declaration order. Wire-only fields are in the second argument of
+ * `record`.
  */
 import { converted, newer, opt, record, type Shape, shapes } from '../../codec/index.ts';
 import type {
@@ -17,16 +17,16 @@ import type {
 
 const { bool, durationNs, index, int, list, map, str } = shapes;
 
-/** A list that is never null in memory, and nil on the wire when it is empty: the peer's lists begin so. */
+/** A list that is never null in memory and is nil on the wire when empty, like Consul's uninitialized slices. */
 export function rows<T>(item: Shape<T>): Shape<readonly T[]> {
   return converted(list(item), { to: (items) => (items.length === 0 ? null : items), from: (items) => items ?? [] });
 }
 
-/** A list that is the whole of a reply: the peers make it before the call, so it is never nil, and cannot read nil. */
+/** A list that is an entire reply. Consul allocates it before the call, so it never sends nil and cannot read nil. */
 export const replyList = shapes.fullList;
 
 export const raftIndexFields = { CreateIndex: index, ModifyIndex: index };
-/** Of records in requests, which need not give them. */
+/** The Raft indexes of a record in a request, where they are optional. */
 export const givenIndexFields = { CreateIndex: opt(index), ModifyIndex: opt(index) };
 
 export const queryOptionsFields = {
@@ -44,7 +44,7 @@ export const queryOptionsFields = {
 };
 export const queryOptions = record<QueryOptions>(queryOptionsFields);
 
-/** Servers of this version leave the level empty; the agent knows it. */
+/** Servers of this version leave the consistency level empty, because the agent sets it. */
 export const metaOnWire = { ConsistencyLevel: str };
 export const queryMetaFields = { Index: index, LastContact: durationNs, KnownLeader: bool };
 export const queryMeta = record<QueryMeta>(queryMetaFields, metaOnWire);
@@ -85,7 +85,7 @@ const serviceFields = {
   HealthFilterType: newer(int),
   ...restFields,
 };
-/** Agents before 1.3 give a single tag, which then wins. */
+/** Agents before Consul 1.3 send a single tag, which takes precedence. */
 type OnWire = ServiceSpecificRequest & { readonly ServiceTag?: string };
 export const serviceSpecific = converted<ServiceSpecificRequest, OnWire>(
   record<OnWire>({ ...serviceFields, ServiceTag: opt(str) }),

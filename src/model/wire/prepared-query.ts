@@ -42,7 +42,7 @@ export const preparedQuery = record<PreparedQuery>({
   DNS: dns,
   ...raftIndexFields,
 });
-/** A nil query, which stops the peer, is read as an empty one. */
+/** A nil query, which crashes Consul, is decoded as an empty query. */
 export const preparedQueryRequest = record<PreparedQueryRequest>({
   Datacenter: str,
   Op: text<PreparedQueryRequest['Op']>(),

@@ -23,7 +23,7 @@ import { metaOnWire, queryMetaFields, queryOptionsFields, writeFields } from './
 
 const { int, list, nullable, str } = shapes;
 
-/** An operation that is nil, which stops the peer, is read as one that says nothing and is refused as such. */
+/** A nil operation, which crashes Consul, is decoded as an empty operation and then rejected. */
 const op: Shape<TxnOp> = record<TxnOp>({
   KV: opt(nullable(record<TxnKVOp>({ Verb: str, DirEnt: givenDirEntry }))),
   Intention: opt(nullable(intentionRequest)),
