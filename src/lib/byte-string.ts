@@ -1,7 +1,7 @@
 /**
- * KV keys are bytes, and the peer orders them by bytes, while JavaScript orders strings by UTF-16 units. A `ByteString`
- * is a string whose every character is one byte (latin1), so `<` compares bytes, any byte sequence fits, and maps and
- * ordered trees work unchanged. Convert only at the edge.
+ * KV keys are bytes, and Consul sorts them by byte, whereas JavaScript sorts strings by UTF-16 code unit. A
+ * `ByteString` has one character per byte (latin1). `<` therefore compares bytes, any byte sequence is valid, and maps
+ * and ordered trees work unchanged. Convert only at API boundaries.
  */
 export type ByteString = string;
 
@@ -9,7 +9,7 @@ export function byteStringOf(bytes: Uint8Array): ByteString {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
 }
 
-/** The bytes of `text` in UTF-8, one character a byte. */
+/** Encodes `text` as UTF-8, with one character per byte. */
 export function byteStringFromUtf8(text: string): ByteString {
   for (let i = 0; i < text.length; i++) {
     if (text.charCodeAt(i) > 0x7f) return Buffer.from(text, 'utf8').toString('latin1');

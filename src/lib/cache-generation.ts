@@ -1,11 +1,12 @@
 /**
- * How long a remembered answer holds. HTTP and DNS keep the bytes of answers by the bytes of their questions; whether one
- * of them is still what would be said is told here alone, for both.
+ * Determines how long a cached response is valid. HTTP and DNS both cache encoded responses by the bytes of the
+ * request, and both use this class for invalidation.
  *
- * Each answer belongs to an edition, the one in force when its question came, and may be given again while that edition
- * is in force. So whoever remembers takes the edition first, reads then, and keeps nothing when it has changed meanwhile.
- * What an edition does not know of must not be remembered: the time, other datacenters, other agents. Who asks is known by
- * the token among the bytes of the question, and what a token may is part of the replicated state.
+ * A response belongs to the generation that was current when its request arrived, and can be reused while that
+ * generation is current. A cache must therefore read the generation first, then read the data, and store nothing if the
+ * generation has changed meanwhile. Responses that depend on the time, other datacenters or other agents must not be
+ * cached, because the generation does not track them. The client's token is part of the cache key, and its permissions
+ * are part of the replicated state.
  */
 export class Validity {
   readonly #isOn: () => boolean;
@@ -15,11 +16,11 @@ export class Validity {
   #ofAgent = 0;
 
   constructor(parts: {
-    /** Whether answers are to be remembered. */
+    /** Whether response caching is enabled. */
     readonly isOn: () => boolean;
-    /** Whether this agent would answer a read of the replicated state at this moment, asking nobody. */
+    /** Whether this agent can currently serve a read of the replicated state without an RPC. */
     readonly answersReads: (allowStale: boolean) => boolean;
-    /** With ACLs: a number that grows when a token may have other rights; undefined while others say what tokens may. */
+    /** With ACLs, a counter that grows when permissions may change. It is undefined while tokens resolve remotely. */
     readonly rights?: () => number | undefined;
   }) {
     this.#isOn = parts.isOn;
@@ -28,38 +29,38 @@ export class Validity {
   }
 
   /**
-   * The edition of answers from the replicated state.
-   * @param allowStale whether the question is content with what a follower knows.
-   * @returns undefined while nothing may be remembered or given from memory.
+   * Returns the generation for responses that are built from the replicated state.
+   * @param allowStale whether the request accepts a follower's data.
+   * @returns undefined while the cache must be neither read nor written.
    */
   ofCluster(allowStale: boolean): number | undefined {
     if (!this.#isOn() || !this.#answersReads(allowStale)) return undefined;
     return this.#withRights(this.#ofCluster);
   }
 
-  /** The same of answers about what is registered with this agent. */
+  /** Returns the generation for responses about this agent's local registrations. */
   ofAgent(): number | undefined {
     return this.#isOn() ? this.#withRights(this.#ofAgent) : undefined;
   }
 
-  /** Neither number ever falls, so their sum is the same only while both are. */
+  /** Neither counter ever decreases, so their sum is unchanged only while both are. */
   #withRights(edition: number): number | undefined {
     if (this.#rights === undefined) return edition;
     const rights = this.#rights();
     return rights === undefined ? undefined : edition + rights;
   }
 
-  /** The replicated state was written to or replaced, or another server leads. */
+  /** Call this when the replicated state is written or replaced, or the leader changes. */
   readonly clusterChanged = (): void => {
     this.#ofCluster++;
   };
 
-  /** A registration with this agent, or the state of one, is another. */
+  /** Call this when a local registration or its status changes. */
   readonly agentChanged = (): void => {
     this.#ofAgent++;
   };
 
-  /** Settings or tokens are others: every answer may be. */
+  /** Call this when the config or the tokens change. It invalidates all cached responses. */
   readonly allChanged = (): void => {
     this.#ofCluster++;
     this.#ofAgent++;

@@ -1,11 +1,11 @@
-/** Something whose changes are counted. */
+/** An object with an index that counts its changes. */
 export interface Indexed {
   readonly index: number;
-  /** Resolves when the index is another than the given one, at once when it already is; rejects at `signal`. */
+  /** Resolves as soon as the index differs from `index`. Rejects when `signal` aborts. */
   changed(index: number, signal: AbortSignal): Promise<void>;
 }
 
-/** An index that rises with every change, and those who wait for the next one. */
+/** An index that increases with every change, and that callers can wait on. */
 export class Changes {
   #index = 1;
   readonly #waiting = new Set<() => void>();
@@ -19,7 +19,7 @@ export class Changes {
     for (const wake of [...this.#waiting]) wake();
   }
 
-  /** Resolves when the index is another than `index`, at once when it already is; rejects when `signal` aborts. */
+  /** Resolves as soon as the index differs from `index`. Rejects when `signal` aborts. */
   async after(index: number, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     if (this.#index !== index) return;

@@ -1,9 +1,9 @@
-/** `tls_min_version` as Node calls it. */
+/** Maps `tls_min_version` values to their Node.js names. */
 export const nodeTlsVersions = { tls10: 'TLSv1', tls11: 'TLSv1.1', tls12: 'TLSv1.2', tls13: 'TLSv1.3' } as const;
 
 /**
- * The registered name of a TLS cipher suite as OpenSSL calls it: `TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256` is its
- * `ECDHE-RSA-AES128-SHA256`. Suites of TLS 1.3 have one name only and stay.
+ * Converts the IANA name of a TLS cipher suite to its OpenSSL name, such as `TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256` to
+ * `ECDHE-RSA-AES128-SHA256`. TLS 1.3 suites have the same name in both.
  */
 export function opensslCipherSuite(name: string): string {
   const [, exchange, cipher] = /^TLS_(\w+)_WITH_(\w+)$/.exec(name) ?? [];

@@ -1,7 +1,7 @@
 /**
- * How many letters somebody mistyped: one for each that is missing, too many, another one, or swapped with its
- * neighbour (optimal string alignment).
- * @param max beyond it the answer is only "more than max", and comes at once.
+ * Returns the number of insertions, deletions, substitutions and adjacent swaps that turn `a` into `b` (the optimal
+ * string alignment distance).
+ * @param max once the distance exceeds this, the function may return early with `max + 1`.
  */
 export function editDistance(a: string, b: string, max: number): number {
   if (Math.abs(a.length - b.length) > max) return max + 1;

@@ -1,9 +1,9 @@
-/** What it finds does not matter. */
+/** The result of the match is irrelevant. */
 const pattern = /^\0/;
 
 /**
- * The same text as one run of characters, for what is kept. V8 leaves a text that was put together as a tree of its
- * parts, up to ten times as large, until something looks for a pattern in it.
+ * Flattens a string that will be stored. V8 represents a concatenated string as a tree of its parts, up to ten times as
+ * large, until a regular expression is run on it.
  */
 export function inOnePiece(text: string): string {
   pattern.test(text);

@@ -10,7 +10,7 @@ const named: Readonly<Record<string, string>> = {
   '\\': String.raw`\\`,
 };
 
-/** Text in quotes as Go's `%q` writes it: many error texts carry a name or a key so. */
+/** Quotes text like Go's `%q`, which many of Consul's error messages use for names and keys. */
 export function goQuote(text: string): string {
   const escaped = text.replaceAll(/["\\]|[^\p{L}\p{M}\p{N}\p{P}\p{S} ]/gu, (c) => {
     if (named[c] !== undefined) return named[c];

@@ -3,7 +3,7 @@ export function hostPort(host: string, port: number): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** The parts of a {@link hostPort}, brackets taken off; undefined when the text is none. */
+/** Parses the result of {@link hostPort} and removes any brackets. Returns undefined if the text is invalid. */
 export function splitHostPort(text: string): { readonly host: string; readonly port: number } | undefined {
   const colon = text.lastIndexOf(':');
   const host = text.slice(0, colon).replace(/^\[(.*)\]$/, '$1');

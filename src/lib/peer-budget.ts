@@ -1,12 +1,12 @@
 /**
- * What is held for one peer, over all its connections: half of a message whose rest may never come, answers that it
- * does not take. Each for itself is small enough, but a peer may have thousands of them.
+ * Limits the memory buffered for one peer across all its connections, such as incomplete messages and unread responses.
+ * Each buffer is small, but a peer may have thousands of them.
  */
 export class PeerBudget {
   readonly #bytesMax: number;
   readonly #held = new Map<string, number>();
 
-  /** @param bytesMax for each peer. */
+  /** @param bytesMax the limit per peer. */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
@@ -16,15 +16,15 @@ export class PeerBudget {
     return this.#bytesMax;
   }
 
-  /** Bytes held for a peer. */
+  /** Returns the number of bytes buffered for a peer. */
   held(peer: string): number {
     return this.#held.get(peer) ?? 0;
   }
 
   /**
-   * Counts bytes that are held from now on, or, below 0, that are no longer.
-   * @param peer its address, without port.
-   * @returns false when it is too much: whatever asked for it is to be given up, and its bytes given back.
+   * Adds `bytes` to a peer's usage. A negative number releases bytes.
+   * @param peer the peer's address, without the port.
+   * @returns false if the limit is exceeded. The caller must then abort the operation and release its bytes.
    */
   change(peer: string, bytes: number): boolean {
     if (bytes === 0) return true;

@@ -1,7 +1,7 @@
 /**
  * CRC-32 as in zip and Ethernet (reversed polynomial 0xedb88320).
  *
- * Node's own is in `node:zlib`, which folders without I/O do not import.
+ * The built-in implementation is in `node:zlib`, which the I/O-free folders must not import.
  */
 
 const table = Uint32Array.from({ length: 256 }, (_, byte) => {

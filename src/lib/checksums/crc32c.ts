@@ -1,6 +1,6 @@
 /**
- * CRC-32C (Castagnoli), the checksum of storage: finds every flipped bit and every burst of up to 32 bits. Eight tables
- * let it take eight bytes a round.
+ * CRC-32C (Castagnoli), the checksum for stored data. It detects every single-bit error and every burst of up to 32
+ * bits. Eight tables let it process eight bytes per iteration.
  */
 const polynomial = 0x82f63b78;
 const lanes = 8;

@@ -1,7 +1,4 @@
-/**
- * CRC-64/XZ, which guards the state of a snapshot on the disk. Two 32-bit halves, because 64-bit integers of JavaScript
- * are slow.
- */
+/** CRC-64/XZ, the checksum of a snapshot's state file. It uses two 32-bit halves, because BigInt is slow. */
 const polynomialHigh = 0xc96c5795 | 0;
 const polynomialLow = 0xd7870f42 | 0;
 
@@ -23,7 +20,7 @@ for (let byte = 0; byte < 256; byte++) {
   tableLow[byte] = low;
 }
 
-/** CRC-64/XZ of a stream, taken piece by piece. */
+/** Computes the CRC-64/XZ of a stream incrementally. */
 export class Crc64 {
   #high = -1;
   #low = -1;

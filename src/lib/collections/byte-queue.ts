@@ -1,15 +1,15 @@
 /**
- * Bytes that came and that nobody has taken yet, in pieces. A peer decides how small its pieces are, and a byte as a
- * piece of its own costs a hundred in memory and keeps alive all that came with it: small ones are put together.
+ * A queue of received byte chunks that coalesces small ones. The peer controls the chunk size, and a one-byte chunk
+ * costs about 100 bytes of memory and retains the whole buffer that it arrived in.
  */
 
-/** Pieces below this are copied behind the one before; it is what an own piece costs besides its bytes, many times. */
+/** Smaller chunks are copied into a shared block. This size is many times the overhead of a separate chunk. */
 const smallBytes = 4096;
 const blockBytes = 32_768;
 
 export class ByteQueue {
   readonly #pieces: Uint8Array[] = [];
-  /** The last piece, while it is a block of ours, and how much of it is filled. */
+  /** The last chunk if it is a block that the queue allocated, and the number of bytes used in it. */
   #block: Uint8Array | undefined;
   #filled = 0;
   #bytes = 0;
@@ -50,7 +50,7 @@ export class ByteQueue {
     this.#pieces.unshift(bytes);
   }
 
-  /** Takes the next piece; undefined when there is none. */
+  /** Removes and returns the next chunk, or undefined if the queue is empty. */
   shift(): Uint8Array | undefined {
     const piece = this.#pieces.shift();
     if (piece === undefined) return undefined;
@@ -79,7 +79,7 @@ export class ByteQueue {
     this.#filled += bytes.length;
   }
 
-  /** The block is no longer the last piece: only what is filled of it counts. */
+  /** Trims the current block to its used bytes before another chunk follows it. */
   #seal(): void {
     if (this.#block === undefined) return;
     this.#pieces[this.#pieces.length - 1] = this.#block.subarray(0, this.#filled);

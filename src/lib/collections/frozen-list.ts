@@ -1,10 +1,10 @@
 /**
- * V8 copies a long list item by item to freeze it, and again whenever a frozen one is copied: 25 ms for 100,000 items, for
- * which the event loop waits. So only short ones are kept from being changed by mistake.
+ * Only short lists are frozen against accidental changes. V8 copies a long list item by item to freeze it, and again
+ * whenever a frozen list is copied, which blocks the event loop for 25 ms at 100,000 items.
  */
 const frozenItemsMax = 1000;
 
-/** @param list is nobody else's, and must not change any more. */
+/** Freezes a list if it is short. @param list must be owned by the caller and must not change afterwards. */
 export function frozenList<T>(list: readonly T[]): readonly T[] {
   return list.length > frozenItemsMax ? list : Object.freeze(list);
 }

@@ -1,6 +1,6 @@
 /**
- * A binary min-heap. Timers, schedulers and the virtual clock need "the next one" and nothing else; equal keys come
- * out in insertion order, so that a simulation replays exactly from its seed.
+ * A binary min-heap for timers, schedulers and the virtual clock. Equal keys are returned in insertion order, so that a
+ * simulation replays exactly from its seed.
  */
 export class Heap<T> {
   readonly #items: { readonly key: number; readonly sequence: number; readonly value: T }[] = [];

@@ -1,21 +1,21 @@
 /**
- * A Map for hundreds of thousands of keys. One that grows moves all it holds at once, for tens of milliseconds; this
- * one begins another when it is full.
+ * A Map for hundreds of thousands of keys. A growing Map rehashes all its entries at once, which takes tens of
+ * milliseconds, so this one starts a new shard when the current one is full.
  */
 
-/** Keys of one part: moving half as many takes a few milliseconds. */
+/** The capacity of one shard. Rehashing half this many keys takes a few milliseconds. */
 const partKeysMax = 32 * 1024;
 
 export class WideMap<K, V extends object | true> {
   readonly #parts = [new Map<K, V>()];
-  /** Where a key was found last: its neighbours are mostly asked for next. */
+  /** The shard of the last search hit. The next lookup is usually for a neighboring key. */
   #near = this.#parts[0]!;
 
   get size(): number {
     return (this.#parts.length - 1) * partKeysMax + this.#parts.at(-1)!.size;
   }
 
-  /** In the order in which they were added. */
+  /** Iterates in insertion order. */
   *values(): Generator<V, void> {
     for (const part of this.#parts) yield* part.values();
   }
@@ -24,7 +24,7 @@ export class WideMap<K, V extends object | true> {
     return this.#parts.at(-1)!.get(key) ?? this.#near.get(key) ?? this.#search(key);
   }
 
-  /** @param key none that is there already. */
+  /** @param key must not be in the map yet. */
   add(key: K, value: V): void {
     if (this.#parts.at(-1)!.size >= partKeysMax) this.#parts.push(new Map());
     this.#parts.at(-1)!.set(key, value);
@@ -41,7 +41,7 @@ export class WideMap<K, V extends object | true> {
   }
 }
 
-/** The same for a Set. */
+/** A Set that is sharded like {@link ShardedMap}. */
 export class WideSet<K> {
   readonly #keys = new WideMap<K, true>();
 

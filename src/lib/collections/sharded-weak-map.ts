@@ -1,15 +1,15 @@
 /**
- * A WeakMap for hundreds of thousands of keys. One that grows moves all it holds at once, for tens of milliseconds; this
- * one is many small ones, each for the keys of some numbers.
+ * A WeakMap for hundreds of thousands of keys. A growing WeakMap rehashes all its entries at once, which takes tens of
+ * milliseconds, so this one is split into shards by a hash that the caller supplies.
  */
 
-/** A prime: numbers at any distance from each other fall into all parts. */
+/** This is a prime, so that evenly spaced hashes are spread over all shards. */
 const partsCount = 61;
 
 export class WideWeakMap<K extends WeakKey, V> {
   readonly #parts: WeakMap<K, V>[] = [];
 
-  /** @param number always the same for a key, and one that few keys share: see {@link numberOfName}. */
+  /** @param hash a stable, well-distributed number for the key, such as {@link hashName}. */
   get(key: K, number: number): V | undefined {
     return this.#parts[number % partsCount]?.get(key);
   }
@@ -19,7 +19,7 @@ export class WideWeakMap<K extends WeakKey, V> {
   }
 }
 
-/** A number that few names share. */
+/** Returns a 24-bit hash of a name. */
 export function numberOfName(name: string): number {
   let number = 0;
   for (let at = 0; at < name.length; at++) number = (number * 31 + name.charCodeAt(at)) & 0xffffff;

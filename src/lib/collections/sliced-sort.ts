@@ -1,9 +1,9 @@
-/** As many are sorted in one step: a fraction of a millisecond. */
+/** The number of items sorted in one step, which takes a fraction of a millisecond. */
 const runMax = 512;
-/** Items that are merged between two steps. */
+/** The number of items merged between two yields. */
 const mergedMax = 64;
 
-/** Sorts in steps, for who has others to let go first; equal items keep their order. */
+/** A stable, time-sliced merge sort. */
 export function* sorting<T>(items: readonly T[], compare: (a: T, b: T) => number): Generator<void, readonly T[]> {
   let runs: (readonly T[])[] = [];
   for (let at = 0; at < items.length; at += runMax) {

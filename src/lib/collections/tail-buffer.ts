@@ -1,6 +1,4 @@
-/**
- * Keeps the last bytes of an output of any length, in bounded memory: the end of what a check wrote says why it failed.
- */
+/** Keeps the last bytes of an output in bounded memory. The end of a check's output usually explains its failure. */
 export class TailBuffer {
   readonly #bytesMax: number;
   #chunks: Uint8Array[] = [];
@@ -17,7 +15,7 @@ export class TailBuffer {
     return this.#total;
   }
 
-  /** Takes `chunk` over: it must not change afterwards. */
+  /** Appends `chunk` without copying it, so the caller must not modify it afterwards. */
   push(chunk: Uint8Array): void {
     this.#total += chunk.length;
     this.#chunks.push(chunk);
