@@ -1,16 +1,16 @@
-/** A text file that grows at its end and is now and then written anew: a journal that a restarted process reads. */
+/** An append-only text file that is occasionally rewritten, such as a journal that is read after a restart. */
 export interface AppendFile {
-  /** The whole text; "" when there is no file. Call it before the first write. */
+  /** Returns the whole text, or "" if the file does not exist. Call it before the first write. */
   read(): Promise<string>;
-  /** Queues text for the end of the file and returns at once; what is queued is written in order. */
+  /** Queues text to append and returns immediately. Queued writes happen in order. */
   append(text: string): void;
-  /** Queues a new content for the file, in one step: a crash leaves the old or the new one. */
+  /** Queues an atomic replacement of the file. A crash leaves either the old or the new content. */
   replace(text: string): void;
   /**
    * Waits until everything queued is on the disk.
    * @throws the system's error, if a write has failed since the last call.
    */
   sync(): Promise<void>;
-  /** {@link sync}, then gives the file back; nothing may follow. */
+  /** Calls {@link sync} and closes the file. No further calls are allowed. */
   close(): Promise<void>;
 }

@@ -3,14 +3,14 @@ export interface Timer {
   cancel(): void;
 }
 
-/** Time as the project sees it. Two clocks, because wall time jumps. */
+/** The source of time. It has both a monotonic and a wall clock, because wall time can jump. */
 export interface Clock {
   /** Milliseconds from an arbitrary start; never goes back. For intervals and timeouts. */
   monotonicMs(): number;
-  /** Milliseconds since 1970 UTC. Only for what people and other programs see. */
+  /** Milliseconds since 1970 UTC. Use it only for times that users or other programs see. */
   wallMs(): number;
   /**
-   * Calls `callback` once after `delayMs` (>= 0), not before, and after minutes up to a quarter of a second later. A
+   * Calls `callback` once, no earlier than `delayMs` (>= 0) from now. A delay of minutes may fire up to 250 ms late. A
    * real timer does not keep the process alive.
    */
   after(delayMs: number, callback: () => void): Timer;

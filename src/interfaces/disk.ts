@@ -1,6 +1,6 @@
 /**
- * The few things a log and a snapshot need of a disk, with what a crash leaves behind spelled out: whatever was not
- * synced may be there, in part, or not at all. Paths are relative to one directory, with `/` between parts.
+ * The disk operations that logs and snapshots need, with explicit crash semantics. After a crash, unsynced data may be
+ * complete, partial or missing. Paths are relative to one directory and use `/` as the separator.
  */
 
 export interface DiskFile {
@@ -10,7 +10,7 @@ export interface DiskFile {
   read(position: number, length: number): Promise<Uint8Array>;
   /** Writes all of `bytes`. In a file opened `durable` they are on the disk when this resolves. */
   write(bytes: Uint8Array, position: number): Promise<void>;
-  /** Cuts the file; on the disk after `sync`. */
+  /** Truncates the file. The change is durable after `sync`. */
   truncate(length: number): Promise<void>;
   /** Everything written so far, and the length, is on the disk when this resolves. */
   sync(): Promise<void>;
@@ -20,19 +20,19 @@ export interface DiskFile {
 export interface Disk {
   /**
    * Opens a file for reading and writing.
-   * @param options.create makes it when it is missing; its name is on the disk after `syncDirectory`.
-   * @param options.durable every write waits until it is on the disk: one call to the system instead of two.
-   * @throws Error with code ENOENT when it is missing and `create` is false.
+   * @param options.create creates a missing file. Its directory entry is durable after `syncDirectory`.
+   * @param options.durable syncs every write, which takes one system call instead of two.
+   * @throws Error with code ENOENT if the file is missing and `create` is false.
    */
   open(path: string, options: { readonly create: boolean; readonly durable?: boolean }): Promise<DiskFile>;
-  /** Names in a directory, sorted; none when it does not exist. */
+  /** Returns the sorted names in a directory, or an empty list if it does not exist. */
   list(directory: string): Promise<readonly string[]>;
-  /** Makes a directory and its parents; fine when it exists. */
+  /** Creates a directory and its parents. An existing directory is not an error. */
   makeDirectory(path: string): Promise<void>;
-  /** Renames a file or directory in one step, replacing a file. On the disk after `syncDirectory` of its parent. */
+  /** Atomically renames a file or directory, replacing any file. It is durable after `syncDirectory` of the parent. */
   rename(from: string, to: string): Promise<void>;
-  /** Removes a file, or a directory with all in it; a missing one is fine. */
+  /** Removes a file, or a directory recursively. A missing path is not an error. */
   remove(path: string): Promise<void>;
-  /** Names made, renamed or removed in the directory so far are on the disk when this resolves. */
+  /** Makes all earlier creations, renames and removals in the directory durable. */
   syncDirectory(path: string): Promise<void>;
 }

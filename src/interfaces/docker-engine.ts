@@ -1,26 +1,26 @@
 /**
- * The Docker Engine API as far as Portolan uses it. Documents keep the Engine's field names and list only the fields we
- * read; every one of them may be missing on some engine (Podman, proxies), hence the question marks.
+ * The subset of the Docker Engine API that Portolan uses. The types keep the API's field names and list only the fields
+ * that are read. Fields are optional, because Podman or a proxy may omit any of them.
  */
 export interface DockerEngine {
-  /** Where it is, for messages: `unix:///var/run/docker.sock`, `tcp://h:2376`. */
+  /** The engine's address for messages, such as `unix:///var/run/docker.sock` or `tcp://h:2376`. */
   readonly endpoint: string;
   version(signal?: AbortSignal): Promise<EngineVersion>;
   info(signal?: AbortSignal): Promise<EngineInfo>;
   /** All containers, or running, paused and restarting ones only. */
   listContainers(options: { readonly all: boolean }, signal?: AbortSignal): Promise<readonly ContainerSummary[]>;
-  /** @throws EngineError with statusCode 404 when it is gone. */
+  /** @throws EngineError with statusCode 404 if the container does not exist. */
   inspectContainer(id: string, signal?: AbortSignal): Promise<ContainerInspect>;
   inspectImage(id: string, signal?: AbortSignal): Promise<ImageInspect>;
-  /** @param id name or id. @throws EngineError with statusCode 404 when it is gone, 403 behind some proxies. */
+  /** @param id a name or ID. @throws EngineError with statusCode 404 if it does not exist, 403 behind some proxies. */
   inspectNetwork(id: string, signal?: AbortSignal): Promise<NetworkInspect>;
-  /** A service of swarm. @throws EngineError with statusCode 503 where the engine is no manager. */
+  /** Inspects a Swarm service. @throws EngineError with statusCode 503 if the engine is not a manager. */
   inspectService(id: string, signal?: AbortSignal): Promise<ServiceInspect>;
   /**
-   * Subscribes to events. `onOpen` is called when the engine has accepted the subscription (list containers after
-   * that, and nothing is missed), `onEvent` for each event in the engine's order. Of an engine that does not say so at
-   * once it is assumed, and `onOpen` called again when it does. Resolves when the stream ends, rejects when it breaks or
-   * `signal` aborts.
+   * Subscribes to events. `onOpen` is called when the engine has accepted the subscription; listing containers after
+   * that misses nothing. If the engine does not confirm promptly, `onOpen` is called anyway, and again when it does.
+   * `onEvent` is called for each event in order. Resolves when the stream ends, and rejects if it fails or `signal`
+   * aborts.
    */
   events(
     options: {
@@ -32,8 +32,8 @@ export interface DockerEngine {
     signal: AbortSignal,
   ): Promise<void>;
   /**
-   * Runs a command inside a running container. When `timeoutMs` is over, the process in the container is ended
-   * (see platform/docker/exec.ts for the ways) and `timedOut` is true.
+   * Runs a command inside a running container. After `timeoutMs`, the process in the container is killed (see
+   * platform/docker/exec.ts) and `timedOut` is true.
    * @throws EngineError (404 unknown container, 409 not running or paused, …)
    */
   exec(containerId: string, options: ExecOptions, signal?: AbortSignal): Promise<ExecResult>;
@@ -129,7 +129,7 @@ export interface ContainerInspect {
       readonly Interval?: number;
       readonly Timeout?: number;
       readonly StartPeriod?: number;
-      /** Between probes until the start period is over; engines from 25 on. */
+      /** The probe interval during the start period. It requires Docker Engine 25 or later. */
       readonly StartInterval?: number;
       readonly Retries?: number;
     } | null;
@@ -162,7 +162,7 @@ export interface NetworkInspect {
   readonly Name?: string;
   /** `bridge`, `overlay`, `macvlan`, `ipvlan`, `host`, `null`, or a plugin's name. */
   readonly Driver?: string;
-  /** No way in or out: nothing published there is in effect. */
+  /** An internal network has no external connectivity, so published ports have no effect. */
   readonly Internal?: boolean;
 }
 
@@ -173,7 +173,7 @@ export interface ServiceInspect {
           readonly Protocol?: string;
           readonly TargetPort?: number;
           readonly PublishedPort?: number;
-          /** `ingress`: through the mesh, on every node; `host`: on the task's own node. */
+          /** `ingress` publishes on every node through the routing mesh. `host` publishes on the task's node. */
           readonly PublishMode?: string;
         }[]
       | null;
@@ -188,15 +188,15 @@ export interface EngineEvent {
   readonly Actor: { readonly ID: string; readonly Attributes: Readonly<Record<string, string>> };
   /** Unix seconds. */
   readonly time: number;
-  /** Unix nanoseconds as decimal text: 19 digits do not fit a number. */
+  /** Unix nanoseconds as a decimal string, because 19 digits do not fit into a number. */
   readonly timeNano: string;
 }
 
 export interface ExecOptions {
   readonly argv: readonly string[];
-  /** Time for the command, ms; over it the command is killed. */
+  /** The time in ms after which the command is killed. */
   readonly timeoutMs: number;
-  /** At most so many bytes of output are kept, the last ones. */
+  /** The maximum number of output bytes to keep, counted from the end. */
   readonly outputBytesMax: number;
   readonly env?: readonly string[];
   readonly user?: string;
@@ -208,11 +208,11 @@ export interface ExecResult {
   readonly output: Uint8Array;
   readonly outputBytesTotal: number;
   readonly timedOut: boolean;
-  /** After a timeout: whether the process in the container was seen gone, and how it was ended or why it was not. */
+  /** After a timeout, whether the process is known to have exited, and how it was killed or why it was not. */
   readonly ended?: { readonly gone: boolean; readonly by: string };
 }
 
-/** An answer of the Engine that is not success, or no answer (`statusCode` undefined). */
+/** An error response from the engine. `statusCode` is undefined if there was no response. */
 export class EngineError extends Error {
   readonly statusCode: number | undefined;
 

@@ -1,8 +1,8 @@
-/** Asking another web server for something. */
+/** The interface for outbound HTTP requests. */
 
 /**
- * Makes one request on a connection of its own; redirects are answers like others. Rejects with the system's error,
- * which has a `code`, or the abort's reason.
+ * Sends one request on a new connection and does not follow redirects. Rejects with the system error, which has a
+ * `code`, or with the abort reason.
  */
 export type HttpClient = (request: {
   readonly method: 'GET' | 'PUT' | 'POST';
@@ -10,12 +10,12 @@ export type HttpClient = (request: {
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: string;
-  /** PEM of the authorities that the server's certificate must come from; the system's when not given. */
+  /** The trusted CA certificates in PEM. The default is the system's trust store. */
   readonly ca?: string;
   readonly signal: AbortSignal;
 }) => Promise<{
   readonly status: number;
-  /** What the server calls the status. */
+  /** The server's reason phrase. */
   readonly statusText: string;
   /** Names in lower case. */
   readonly headers: Readonly<Record<string, string | undefined>>;

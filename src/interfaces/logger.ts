@@ -2,7 +2,7 @@
 export const logLevels = ['trace', 'debug', 'info', 'warn', 'error'] as const;
 export type LogLevel = (typeof logLevels)[number];
 
-/** Values that may stand behind a message as `key=value`. */
+/** The fields that follow a message as `key=value`. */
 export type LogFields = Readonly<Record<string, unknown>>;
 
 /** A named logger. The text form of a line is `time [LEVEL]  name: message: key=value`. */
@@ -12,8 +12,8 @@ export interface Logger {
   info(message: string, fields?: LogFields): void;
   warn(message: string, fields?: LogFields): void;
   error(message: string, fields?: LogFields): void;
-  /** Whether anybody would read a line of this level, for lines that are dear to make; a logger without it reads all. */
+  /** Returns whether a level is enabled, to skip expensive messages. Without this method, all levels are enabled. */
   wants?(level: LogLevel): boolean;
-  /** A logger one level below, `agent` → `agent.http`. */
+  /** Returns a child logger, such as `agent.http` for `agent`. */
   named(name: string): Logger;
 }

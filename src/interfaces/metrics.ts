@@ -1,6 +1,6 @@
 export type MetricLabels = readonly { readonly name: string; readonly value: string }[];
 
-/** Where counters and timings go. Names are the parts below the prefix, as in `['catalog', 'register']`. */
+/** A sink for counters, gauges and timings. A name is the segments after the prefix: `['catalog', 'register']`. */
 export interface Metrics {
   /** Adds to a counter (default 1). */
   count(name: readonly string[], value?: number, labels?: MetricLabels): void;

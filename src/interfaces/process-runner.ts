@@ -6,7 +6,7 @@ export interface ProcessResult {
   readonly signal: string | null;
   /** stdout and stderr interleaved as written, the last `outputBytesMax` bytes. */
   readonly output: Uint8Array;
-  /** All bytes the process wrote, including those cut. */
+  /** The total number of bytes that the process wrote, including truncated ones. */
   readonly outputBytesTotal: number;
   readonly timedOut: boolean;
   /** Why it could not start, in the form `fork/exec PATH: no such file or directory`. */
@@ -16,9 +16,8 @@ export interface ProcessResult {
 /** Runs programs of the host (script checks, watch handlers, remote execution). */
 export interface ProcessRunner {
   /**
-   * Runs `argv` without a shell, in its own process group, with `input` or nothing on stdin. At `timeoutMs` the whole
-   * group gets SIGKILL.
-   * `onTimeout` is called at that moment; the promise settles when the process is gone.
+   * Runs `argv` without a shell in its own process group, with `input` (if any) on stdin. After `timeoutMs`, the whole
+   * group receives SIGKILL and `onTimeout` is called. The promise settles when the process has exited.
    */
   run(
     argv: readonly string[],
@@ -27,7 +26,7 @@ export interface ProcessRunner {
       readonly outputBytesMax: number;
       readonly env?: Readonly<Record<string, string>>;
       readonly input?: Uint8Array;
-      /** Gets the output as it is written, stdout and stderr alike. */
+      /** Receives stdout and stderr as they are written. */
       readonly onOutput?: (chunk: Uint8Array) => void;
       readonly onTimeout?: (outputSoFar: Uint8Array) => void;
       readonly signal?: AbortSignal;

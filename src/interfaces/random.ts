@@ -1,4 +1,4 @@
-/** The only source of chance; seeded in simulations. */
+/** The only source of randomness. Simulations seed it. */
 export interface Random {
   /** A number in [0, 1). */
   next(): number;

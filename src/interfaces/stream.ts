@@ -1,4 +1,4 @@
-/** Ordered bytes both ways with back-pressure, as TCP or TLS gives them. */
+/** An ordered, bidirectional byte stream with backpressure, such as TCP or TLS. */
 
 /** An IP address and a port. */
 export interface Endpoint {
@@ -7,15 +7,15 @@ export interface Endpoint {
   readonly port: number;
 }
 
-/** What happens on a stream; exactly one `onClose` ends it, and nothing follows that. */
+/** The events of a stream. `onClose` is called exactly once and is the last event. */
 export interface StreamEvents {
-  /** The bytes are the receiver's to keep. */
+  /** The handler may keep the bytes. */
   onData(bytes: Uint8Array): void;
-  /** The peer sends no more; this side still may. */
+  /** The peer has finished sending. The local side may still write. */
   onEnd(): void;
-  /** Room to write again after a `write` that answered false. */
+  /** The stream is writable again after a `write` returned false. */
   onDrain(): void;
-  /** The stream is gone. @param error why, when it did not end in order. */
+  /** The stream has closed. @param error the cause, or null after an orderly close. */
   onClose(error: Error | null): void;
 }
 
@@ -23,27 +23,27 @@ export interface Stream {
   readonly local: Endpoint;
   readonly remote: Endpoint;
   /**
-   * Takes over what the stream delivers; nothing is delivered (nor lost) before the first call. A later call hands it
-   * on, as when the first byte of a connection tells who is to read the rest.
+   * Sets the event handlers. Events are buffered until the first call. A later call replaces the handlers, for example
+   * when the first byte of a connection selects the protocol.
    */
   subscribe(events: StreamEvents): void;
   /** Queues bytes. @returns false when the queue is full: wait for `onDrain`. Ignored once closed. */
   write(bytes: Uint8Array): boolean;
   /** Bytes queued and not yet taken by the network. */
   readonly queuedBytes: number;
-  /** Stops delivery, so that the peer feels back-pressure. */
+  /** Pauses delivery, which applies backpressure to the peer. */
   pause(): void;
   resume(): void;
-  /** Sends what is queued, then ends this side. */
+  /** Flushes the queue and then closes the write side. */
   end(): void;
-  /** Ends both sides at once; queued bytes are lost. */
+  /** Closes both sides immediately and discards queued bytes. */
   destroy(): void;
 }
 
 export interface StreamListener {
-  /** What it listens on; the port is never 0. */
+  /** The listen address. The port is never 0. */
   readonly local: Endpoint;
-  /** Takes no further stream; those it accepted live on. */
+  /** Stops accepting connections. Existing streams stay open. */
   close(): Promise<void>;
 }
 
@@ -59,8 +59,8 @@ export interface StreamNetwork {
     options: { readonly timeoutMs: number; readonly from?: string; readonly signal?: AbortSignal },
   ): Promise<Stream>;
   /**
-   * Listens; port 0 takes a free one.
-   * @throws Error when the address is in use or not ours.
+   * Starts listening. Port 0 picks a free port.
+   * @throws Error if the address is in use or is not local.
    */
   listen(at: Endpoint, onStream: (stream: Stream) => void): Promise<StreamListener>;
 }

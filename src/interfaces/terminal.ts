@@ -1,26 +1,26 @@
 export interface TerminalEvents {
   /** What was typed or pasted, as the terminal sends it. */
   readonly onInput: (text: string) => void;
-  /** Its size is another, or its screen was somebody else's for a while: everything has to be drawn again. */
+  /** The screen must be redrawn, because it was resized or another program used it. */
   readonly onRedraw: () => void;
-  /** A signal asks for the end. When the terminal itself goes, the process ends with it. */
+  /** A signal requested termination. If the terminal itself is closed, the process exits instead. */
   readonly onEnd: () => void;
 }
 
-/** Screen and keyboard that a program has for itself. */
+/** Exclusive use of the terminal's screen and keyboard. */
 export interface TakenTerminal {
-  /** Does nothing while somebody else has the screen, as after Ctrl-Z. */
+  /** Does nothing while another program has the screen, such as after Ctrl-Z. */
   write(text: string): void;
   giveBack(): void;
 }
 
-/** The terminal in front of a person. */
+/** The user's interactive terminal. */
 export interface Terminal {
-  /** Cells. */
+  /** Returns the size in character cells. */
   size(): { readonly columns: number; readonly rows: number };
   /**
-   * Takes screen and keyboard until they are given back. However the process ends, both are then as they were.
-   * Undefined without a keyboard, as when input comes from a pipe.
+   * Acquires the screen and keyboard until they are released. Their state is restored however the process exits. It is
+   * undefined without a keyboard, such as when input comes from a pipe.
    */
   readonly takeOver?: ((events: TerminalEvents) => TakenTerminal) | undefined;
 }

@@ -1,19 +1,19 @@
-/** Long work in pieces: gossip, checks, DNS and other requests have their turn between them. */
+/** Runs long tasks in time slices, so that gossip, checks, DNS and other requests are handled in between. */
 import { frozenList } from '../lib/index.ts';
 import type { Clock } from './clock.ts';
 
-/** How long a piece may hold the event loop, ms; it ends with the step in which that is over. */
+/** The time in ms that a slice may block the event loop. A slice always finishes its current step. */
 export const pieceMsMax = 5;
-/** What is done of a work in a turn that others have used up, ms: short works never need another turn. */
+/** The minimum slice in ms. It is granted even if the tick's budget is spent, so that short tasks never yield. */
 const pieceMsMin = 1;
 
-/** When pieces of work began to follow each other without a turn between them, and when the last of them ended. */
+/** For each clock, when the current run of back-to-back slices began and when its last slice ended. */
 const runs = new WeakMap<Clock, { readonly beganMs: number; readonly endedMs: number }>();
 
-/** Works that wait to go on, for each clock: several in one turn would hold it up together. */
+/** For each clock, the tasks waiting to resume. One resumes per tick, because their slices would add up. */
 const lines = new WeakMap<Clock, (() => void)[]>();
 
-/** Resolves in a later turn of the event loop, which no other long work has. */
+/** Resolves in a later tick of the event loop that is not shared with another sliced task. */
 export function nextTurn(clock: Clock): Promise<void> {
   return new Promise((resolve) => {
     const line = lines.get(clock) ?? [];
@@ -28,15 +28,15 @@ export function nextTurn(clock: Clock): Promise<void> {
 }
 
 /**
- * Runs `work`, which yields wherever it can wait, and lets others have their turn as often as they need it.
- * @returns a promise only when it takes more than one piece, so short work costs nothing more.
+ * Runs `work` in time slices. It can be paused wherever it yields, so that the event loop runs.
+ * @returns a promise only if the work takes more than one slice, so short work has no overhead.
  */
 export function inTurns<T>(clock: Clock, work: Iterator<void, T>): T | Promise<T> {
   const step = nextPiece(clock, work);
   return step.done === true ? step.value : goingOn(clock, work);
 }
 
-/** The same without turns, for who has nothing else to do. */
+/** Runs `work` to completion without yielding to the event loop. */
 export function atOnce<T>(work: Iterator<void, T>): T {
   for (;;) {
     const step = work.next();
@@ -55,7 +55,7 @@ async function goingOn<T>(clock: Clock, work: Iterator<void, T>): Promise<T> {
 function nextPiece<T>(clock: Clock, work: Iterator<void, T>): IteratorResult<void, T> {
   const nowMs = clock.monotonicMs();
   const before = runs.get(clock);
-  // An answer is made by several works, one after the other: what they wait for is mostly there.
+  // One response often runs several tasks in the same tick, so consecutive tasks share one budget.
   const beganMs = before !== undefined && nowMs - before.endedMs < pieceMsMax ? before.beganMs : nowMs;
   const endMs = Math.max(beganMs + pieceMsMax, nowMs + pieceMsMin);
   for (;;) {
@@ -67,12 +67,12 @@ function nextPiece<T>(clock: Clock, work: Iterator<void, T>): IteratorResult<voi
   }
 }
 
-/** {@link inTurns} for what is done to each item. */
+/** Calls `visit` for each item, in time slices (see {@link runSliced}). */
 export function visitInTurns<T>(clock: Clock, items: Iterable<T>, visit: (item: T) => void): void | Promise<void> {
   return inTurns(clock, visiting(items, visit));
 }
 
-/** The work of making something of each item. */
+/** A time-sliced `map`, which yields after each item. */
 export function* mapping<T, R>(
   items: readonly T[],
   make: (item: T, index: number) => R,
@@ -85,7 +85,7 @@ export function* mapping<T, R>(
   return made;
 }
 
-/** The work of leaving out all items for which `keep` is false. */
+/** A time-sliced `filter`, which yields after each item. */
 export function* selecting<T>(items: Iterable<T>, keep: (item: T) => boolean): Generator<void, readonly T[]> {
   const selected: T[] = [];
   for (const item of items) {
@@ -103,8 +103,8 @@ function* visiting<T>(items: Iterable<T>, visit: (item: T) => void): Generator<v
 }
 
 /**
- * For loops that wait for others, who may answer within the turn: what it returns is to be waited for after each step.
- * Loops of one work share a pacer, and go on together.
+ * Time-slices an async loop whose awaits may all resolve within one tick. Await the returned function's result after
+ * each step. Loops that belong to one task share a pacer and resume together.
  */
 export function pacer(clock: Clock): () => Promise<void> | undefined {
   let endMs = clock.monotonicMs() + pieceMsMax;

@@ -1,23 +1,23 @@
-/** TLS laid over a stream that exists already, as the protocol on port 8300 wants it. */
+/** TLS on top of an existing stream, as the protocol on port 8300 requires. */
 import type { Stream } from './stream.ts';
 
 export interface TlsStream extends Stream {
-  /** The protocol that both sides chose by ALPN; null when they named none. */
+  /** The protocol negotiated by ALPN, or null if there is none. */
   readonly alpn: string | null;
   /** The peer's certificates (DER, leaf first). Empty unless the handshake verified the leaf. */
   peerChain(): readonly Uint8Array[];
 }
 
 export interface TlsServer {
-  /** Whether it can ask clients for certificates: it has an authority, a certificate and a key. */
+  /** Whether the server can request client certificates, which needs a CA, a certificate and a key. */
   readonly mutual: boolean;
   /**
-   * Answers the handshake that `stream` begins.
-   * @param options.clientCertificate 'required': one that our authority signed, or the handshake fails.
-   *   'optional': the client is asked for one, and the handshake succeeds without it.
+   * Performs the server side of the handshake on `stream`.
+   * @param options.clientCertificate with 'required', the handshake fails without a certificate from the configured CA.
+   * With 'optional', a certificate is requested, but the handshake succeeds without one.
    * @param options.alpn protocols to choose from.
-   * @param options.timeoutMs for the whole handshake.
-   * @throws Error when the handshake fails; the stream is destroyed then.
+   * @param options.timeoutMs the timeout for the whole handshake.
+   * @throws Error if the handshake fails, which destroys the stream.
    */
   accept(
     stream: Stream,
@@ -31,14 +31,14 @@ export interface TlsServer {
 
 export interface TlsClient {
   /**
-   * Begins a handshake on `stream`.
-   * @param options.serverName name to send, and that the certificate must have; null sends none and checks only that
-   *   our authority signed it.
-   * @param options.verify false takes any certificate.
-   * @param options.endsInside false: `end` ends the half of the connection below, without the alert that says so inside
-   *   TLS, which a peer that has no more to read would leave unread.
-   * @param options.timeoutMs for the whole handshake.
-   * @throws Error when the handshake fails; the stream is destroyed then.
+   * Performs the client side of the handshake on `stream`.
+   * @param options.serverName the name to send as SNI and to require in the certificate. null sends no name and only
+   * checks that the configured CA signed the certificate.
+   * @param options.verify false accepts any certificate.
+   * @param options.sendCloseNotify if false, `end` half-closes the underlying connection without a close_notify alert,
+   * which a peer that has finished reading would leave unread.
+   * @param options.timeoutMs the timeout for the whole handshake.
+   * @throws Error if the handshake fails, which destroys the stream.
    */
   connect(
     stream: Stream,
