@@ -1,6 +1,6 @@
 /**
- * What configures the DNS front door. Plain values with their units; the agent's configuration is translated into this,
- * and a reload hands over a whole new one.
+ * The options of the DNS server. They are derived from the agent's configuration, and a reload replaces them as a
+ * whole.
  */
 export interface SoaOptions {
   /** All in seconds. */
@@ -19,30 +19,32 @@ export interface DnsOptions {
   /** "" = none. */
   readonly altDomain: string;
   readonly nodeTtlMs: number;
-  /** Service name, prefix ending in `*`, or `*` → TTL in ms. Names are compared as they stand with the lower-cased label. */
+  /**
+   * Maps a service name, a prefix ending in `*`, or `*` to a TTL in ms. Keys must match the lower-cased label exactly.
+   */
   readonly serviceTtlMs: Readonly<Record<string, number>>;
-  /** Answer only instances whose checks are all passing; else warning ones too. */
+  /** Returns only instances whose checks all pass. Otherwise instances with warnings are returned too. */
   readonly onlyPassing: boolean;
-  /** Most records in a UDP answer without EDNS, >= 0; more than 8 counts as 8. */
+  /** The maximum number of records (0 or more) in a UDP response without EDNS. It is capped at 8. */
   readonly udpAnswerLimit: number;
-  /** Most instances in an address answer; 0 = no limit. */
+  /** The maximum number of instances in an address response; 0 = no limit. */
   readonly aRecordLimit: number;
-  /** Set TC when records were left out. */
+  /** Sets the TC flag if records were omitted. */
   readonly enableTruncate: boolean;
   readonly disableCompression: boolean;
   readonly soa: SoaOptions;
   /** Add node metadata as TXT records to ADDITIONAL. */
   readonly nodeMetaTxt: boolean;
-  /** Let any server answer, not only the leader. */
+  /** Lets any server respond, not only the leader. */
   readonly allowStale: boolean;
-  /** Older answers are asked for again, of the leader. */
+  /** A result that is staler than this is requested again from the leader. */
   readonly maxStaleMs: number;
-  /** Ask through the agent's cache, where the agent gave one. */
+  /** Reads through the agent's cache, if the agent provides one. */
   readonly useCache: boolean;
   /** Upstream resolvers in order: IP, IP:port, [v6]:port or host name. */
   readonly recursors: readonly string[];
   readonly recursorTimeoutMs: number;
-  /** Answer WAN addresses for other datacenters. */
+  /** Returns WAN addresses for other datacenters. */
   readonly translateWanAddrs: boolean;
 }
 

@@ -1,14 +1,15 @@
 /**
- * From a question to what is asked for: which zone, and inside our zone which kind of name. Labels are read from the
- * right until a keyword; what stands left of it says what, what stands right of it says where.
+ * Parses a query name into its zone and, within the Consul zone, the kind of lookup. Labels are read from the right
+ * until a keyword such as `service`. The labels to its left name the target, and those to its right name the
+ * datacenter.
  */
 import { recordType } from './wire/message.ts';
 import { labelsOf, type Name } from './wire/name.ts';
 
-/** Which handler answers. */
+/** The zone that handles a query. */
 export type Zone = 'reverse' | 'own' | 'other';
 
-/** What a name of our zone asks for. `datacenter` is "" for the local one. */
+/** The lookup for a name in the Consul zone. `datacenter` is "" for the local one. */
 export type Lookup =
   | { readonly kind: 'node'; readonly node: string; readonly datacenter: string }
   | {
@@ -21,13 +22,13 @@ export type Lookup =
       readonly ingress: boolean;
     }
   | { readonly kind: 'query'; readonly query: string; readonly datacenter: string }
-  /** `owner`: the lower-cased name under the primary domain; `address` null: neither 4 nor 16 bytes. */
+  /** `owner` is the lower-cased name under the primary domain. `address` is null unless it has 4 or 16 bytes. */
   | { readonly kind: 'address'; readonly owner: string; readonly address: Uint8Array | null }
-  /** Has no records, but names below it: `consul`, `service.consul`, `dc1.consul`, `_tcp.consul`. */
+  /** An empty non-terminal, which has only subdomains: `consul`, `service.consul`, `dc1.consul`, `_tcp.consul`. */
   | { readonly kind: 'branch'; readonly datacenter: string }
   | { readonly kind: 'invalid' };
 
-/** The zones we answer for: lower-cased label lists, rightmost label last. */
+/** The domains that the server is authoritative for, as lists of lower-cased labels from left to right. */
 export interface Domains {
   /** With final dot. */
   readonly primary: string;
@@ -65,20 +66,20 @@ function endsWith(labels: readonly string[], suffix: readonly string[]): boolean
   return from >= 0 && suffix.every((label, i) => labels[from + i] === label);
 }
 
-/** Number of labels of the longer of our domains that the name is in; 0 when in none. */
+/** Returns the label count of the longest configured domain that contains the name, or 0 if none does. */
 function ownSuffixLength(labels: readonly string[], { primaryLabels, altLabels }: Domains): number {
   const primary = endsWith(labels, primaryLabels) ? primaryLabels.length : 0;
   const alt = endsWith(labels, altLabels) ? altLabels.length : 0;
   return Math.max(primary, alt);
 }
 
-/** What the name (in one of our zones) asks for. */
+/** Parses a name in the Consul zone into a lookup. */
 export function lookupOf(labels: readonly string[], type: number, domains: Domains): Lookup {
   const inner = labels.slice(0, labels.length - ownSuffixLength(labels, domains));
   for (let i = inner.length - 1; i >= 0; i--) {
     const label = inner[i]!;
     if (keywords.has(label)) return lookupOfKind(label, inner.slice(0, i), inner.slice(i + 1), domains);
-    // RFC 2782 names may leave `service` out, but only when SRV is asked for.
+    // RFC 2782 names may omit `service`, but only in SRV queries.
     if (type === recordType.SRV && label.startsWith('_')) {
       return lookupOfKind('service', inner.slice(0, i + 1), inner.slice(i + 1), domains);
     }
@@ -86,7 +87,7 @@ export function lookupOf(labels: readonly string[], type: number, domains: Domai
   return branch(inner.slice(inner.findLastIndex((label) => label.startsWith('_')) + 1));
 }
 
-/** What lies between the domain and a keyword is a datacenter or nothing. */
+/** At most one label, the datacenter, may be between a keyword and the domain. */
 function branch(suffix: readonly string[]): Lookup {
   return suffix.length > 1 ? invalid : { kind: 'branch', datacenter: suffix[0] ?? '' };
 }

@@ -1,6 +1,6 @@
 /**
- * One packet in, one packet out: chooses the zone that answers, takes the time, writes the reply. Holds one set of
- * options; a reload makes a new responder.
+ * Turns a query packet into a response packet. It selects the zone, measures the latency and encodes the response. A
+ * responder has fixed options, so a reload creates a new one.
  */
 import { formatGoDurationMs } from '../codec/index.ts';
 import type { Clock, Logger, Metrics } from '../interfaces/index.ts';
@@ -58,17 +58,17 @@ export class Responder {
     this.#metricLabels = [{ name: 'node', value: options.nodeName }];
   }
 
-  /** A reply by UDP from memory; who sends it says so by {@link countRemembered}. */
+  /** Returns a cached UDP response. The caller reports it with {@link countCached} after sending it. */
   remembered(packet: Buffer): Buffer | undefined {
     return this.#remembered.find(packet);
   }
 
-  /** @param latencyMs of each of so many replies. */
+  /** Records metrics for cached responses. @param latencyMs the latency of each response. */
   countRemembered(replies: number, latencyMs: number): void {
     for (let i = 0; i < replies; i++) this.#metrics.sample(ownMetric, latencyMs, this.#metricLabels);
   }
 
-  /** The reply to `packet`, or null when none is sent. Never rejects. */
+  /** Returns the response to `packet`, or null if none is to be sent. Never rejects. */
   async respond(packet: Buffer, transport: Transport, client: string): Promise<Buffer | null> {
     let query: Query | undefined;
     try {
@@ -133,7 +133,7 @@ export class Responder {
   ): Promise<Buffer | null> {
     const startedMs = this.#clock.monotonicMs();
     const target = await this.#reverseZone.record(labels);
-    // Resolvers that ask label by label go on when there is nothing here; recursors may deny what they do not know.
+    // Resolvers with QNAME minimization need an empty response to continue, and a recursor might return NXDOMAIN.
     const isStep = query.edns !== null && isAddress(query.type) && isReverseBranch(labels);
     if (target === null && !isStep) return await this.#forward(query, transport, client);
     const answer = emptyAnswer(responseCode.NOERROR);
@@ -155,7 +155,7 @@ export class Responder {
     return reply;
   }
 
-  /** Passes the query on; SERVFAIL when no recursor is there or none has an answer. */
+  /** Forwards the query. Returns SERVFAIL if no recursor is configured or none has a usable response. */
   async #forward(query: Query, transport: Transport, client: string): Promise<Buffer> {
     const startedMs = this.#clock.monotonicMs();
     const reply = await this.#forwarder.forward(query, transport);

@@ -1,49 +1,50 @@
 import type { Clock, Logger, Random } from '../interfaces/index.ts';
 /**
- * Replies by the bytes of their questions, so that what many ask alike costs no more than sending it. How long a reply
- * holds is said elsewhere (lib/cache-generation.ts); which may be remembered is said by who makes it (response.ts).
+ * Caches encoded responses by the bytes of their query, so that a repeated query costs little more than sending.
+ * lib/cache-generation.ts determines how long a response is valid, and the zone marks which responses are cacheable
+ * (response.ts).
  *
- * Clients share load by the order of records, which is random. So a question has several replies, each made anew; one is
- * drawn at random, and after some uses another takes its place.
+ * Clients balance load through the random order of records. The cache therefore holds several independently built
+ * responses per query. It picks one at random and replaces each after a number of uses.
  */
 import type { Validity } from '../lib/index.ts';
 import { type DnsOptions, defaultDnsOptions } from './options.ts';
 
-/** Replies kept for a question whose answer has records. */
+/** The number of responses cached for a query whose response has records. */
 const repliesPerQuestion = 16;
-/** Uses of each of them. */
+/** How often each of those responses is used before it is replaced. */
 const usesMax = 64;
-/** Questions kept at a time; the oldest go first. */
+/** The maximum number of cached queries. The oldest is evicted first. */
 const questionsMax = 4096;
 /** The longest query whose response is cached: the longest name with EDNS cookie, subnet and padding (bytes). */
 const queryBytesMax = 512;
-/** All queries and replies together (bytes). */
+/** The total size limit of all cached queries and responses, in bytes. */
 const bytesMax = 16 * 1024 * 1024;
-/** The ID, which each client chooses for itself (bytes). */
+/** The size of the query ID, which each client chooses, in bytes. */
 const idBytes = 2;
 
 interface Reply {
-  /** A character a byte. A buffer would hold on to the block that it shares with others, or need one of its own. */
+  /** The response with one character per byte. A Buffer would retain its shared pool or need its own allocation. */
   readonly text: string;
   usesLeft: number;
 }
 
 interface Remembered {
   readonly replies: Reply[];
-  /** How many there are to be before one is given. */
+  /** The number of responses that must be cached before any is served. */
   readonly wanted: number;
-  /** Since 1970, for replies that tell the time; null for others. */
+  /** The Unix second in which the responses are valid if they contain a timestamp, otherwise null. */
   readonly second: number | null;
 }
 
-/** Taken before a reply is made. */
+/** The cache generation and time, captured before a response is built. */
 export interface Moment {
   readonly edition: number;
   readonly second: number;
 }
 
 export interface RememberedRepliesDependencies {
-  /** Without it every reply is made anew. */
+  /** If this is omitted, caching is disabled. */
   readonly validity?: Pick<Validity, 'ofCluster'>;
   readonly clock: Clock;
   readonly random: Random;
@@ -57,21 +58,21 @@ export class RememberedReplies {
   readonly #logger: Logger;
   readonly #allowStale: boolean;
   readonly #byQuestion = new Map<string, Remembered>();
-  /** Of all that is kept. */
+  /** The generation of all cached entries. */
   #edition = -1;
   #size = 0;
 
   constructor(dependencies: RememberedRepliesDependencies, options: DnsOptions) {
-    // The agent's cache has a time of its own for what it tells.
+    // The agent's cache has its own expiry, which the generation does not track.
     this.#validity = options.useCache ? undefined : dependencies.validity;
     this.#clock = dependencies.clock;
     this.#random = dependencies.random;
     this.#logger = dependencies.logger;
-    // Where staleness has a limit, only who leads knows that it is kept.
+    // If staleness is limited, only the leader can guarantee that a cached response meets the limit.
     this.#allowStale = options.allowStale && options.maxStaleMs >= defaultDnsOptions.maxStaleMs;
   }
 
-  /** A reply to the question, with its ID. */
+  /** Returns a cached response with the query's ID, or undefined on a miss. */
   find(question: Buffer): Buffer | undefined {
     if (question.length > queryBytesMax) return undefined;
     if (this.#byQuestion.size === 0 || this.#editionNow() !== this.#edition) return undefined;
@@ -94,17 +95,17 @@ export class RememberedReplies {
     return bytes;
   }
 
-  /** Call it before a reply is made, or even looked up; undefined when the reply need not be kept. */
+  /** Call this before reading any data for a response. Returns undefined if the response will not be cached. */
   begin(): Moment | undefined {
     const edition = this.#editionNow();
     return edition === undefined ? undefined : { edition, second: this.#secondNow() };
   }
 
   /**
-   * Keeps a reply, unless it may be another one by now.
-   * @param made.since when it was begun.
-   * @param made.hasChoice whether another reply to the same question may look otherwise.
-   * @param made.tellsTime whether it holds for its second only.
+   * Caches a response, unless it has become outdated while it was built.
+   * @param details.since the result of {@link begin}.
+   * @param details.hasVariants whether another response to the same query may differ.
+   * @param details.hasTimestamp whether the response is valid only in the second in which it was built.
    */
   keep(
     question: Buffer,
@@ -128,7 +129,7 @@ export class RememberedReplies {
       this.#byQuestion.set(key, kept);
       this.#size += key.length;
     }
-    // Several may have been made at the same time.
+    // Several responses may have been built concurrently.
     if (kept.replies.length >= kept.wanted) return;
     kept.replies.push({ text: reply.toString('latin1'), usesLeft: made.hasChoice ? usesMax : Infinity });
     this.#size += reply.length;
@@ -138,7 +139,7 @@ export class RememberedReplies {
     }
   }
 
-  /** Undefined while everything is to be answered anew, as when the log has a line a question. */
+  /** Returns undefined while caching is disabled, for example when debug logging must record every query. */
   #editionNow(): number | undefined {
     return this.#validity === undefined || this.#logger.wants?.('debug') !== false
       ? undefined
@@ -158,7 +159,7 @@ export class RememberedReplies {
   }
 }
 
-/** All of the question but its ID: flags, name in its spelling, type, and what EDNS says. */
+/** The key is the query without its ID. It includes the flags, the name in its exact case, the type and EDNS. */
 function keyOf(question: Buffer): string {
   return question.toString('latin1', idBytes);
 }

@@ -1,21 +1,23 @@
-/** An answer before it is bytes: its code and its sections. */
+/** A DNS response before encoding, with its response code and sections. */
 import type { ResourceRecord } from './wire/message.ts';
 
-/** The sections of an answer in the making. */
+/** The sections of a response that is being built. */
 export interface MutableSections {
   answer: ResourceRecord[];
   authority: ResourceRecord[];
   additional: ResourceRecord[];
-  /** Made with what others say of a host name, or with another datacenter's state. */
+  /** Whether the response depends on a resolved host name or on another datacenter's state. */
   asksOthers?: boolean;
 }
 
 export interface Answer extends MutableSections {
   code: number;
   truncated: boolean;
-  /** Another client may get another answer: the scope of its EDNS subnet says so. */
+  /** Whether the response varies by client. The scope of the EDNS client subnet option reports this. */
   readonly dependsOnClient?: boolean;
-  /** Made of this datacenter's replicated state alone, so it may be given again as long as that stays. */
+  /**
+   * Whether the response depends only on this datacenter's replicated state, so it can be cached until that changes.
+   */
   isOfState?: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** The DNS front door: listeners, and the responder that the present options give. */
+/** The DNS server, which manages the listeners and the responder for the current options. */
 import { isIPv4 } from 'node:net';
 import type { Clock, Logger, Metrics, Random } from '../interfaces/index.ts';
 import type { Validity } from '../lib/index.ts';
@@ -13,13 +13,13 @@ import type { CatalogDependencies } from './zones/catalog.ts';
 export interface DnsAddress {
   /** IP address. */
   readonly host: string;
-  /** 0 takes a free port, the same for UDP and TCP. */
+  /** 0 picks a free port, which is the same for UDP and TCP. */
   readonly port: number;
 }
 
 export interface DnsServerDependencies extends CatalogDependencies {
   readonly options: DnsOptions;
-  /** How long replies may be given again; without it every one is made anew. */
+  /** Determines how long cached responses are valid. If it is omitted, caching is disabled. */
   readonly validity?: Pick<Validity, 'ofCluster'>;
   readonly clock: Clock;
   readonly random: Random;
@@ -35,7 +35,7 @@ export interface DnsServer {
    * @returns the addresses with their real ports.
    */
   start(addresses: readonly DnsAddress[]): Promise<readonly DnsAddress[]>;
-  /** Closes all sockets; queries in progress get no answer. */
+  /** Closes all sockets. Queries in progress get no response. */
   stop(): Promise<void>;
   /**
    * Resolves the recursors of new options and changes nothing yet. Rejects when a recursor is invalid.
@@ -84,7 +84,7 @@ export function createDnsServer(dependencies: DnsServerDependencies): DnsServer 
           const opened = await listen(host, port, forListeners);
           listeners.push(...opened);
           bound.push({ host, port: opened[0].port });
-          // `::` means IPv4 too, unless the list says which addresses of that.
+          // `::` includes IPv4, unless the list contains specific IPv4 addresses.
           if (host !== '::' || addresses.some((other) => isIPv4(other.host))) continue;
           try {
             listeners.push(...(await listen('0.0.0.0', opened[0].port, forListeners)));
@@ -105,7 +105,7 @@ export function createDnsServer(dependencies: DnsServerDependencies): DnsServer 
   };
 }
 
-/** UDP and TCP at an address; leaves nothing open when one of them fails. */
+/** Listens on UDP and TCP at one address. If either fails, nothing is left open. */
 async function listen(
   host: string,
   port: number,

@@ -1,7 +1,7 @@
 /**
- * What the upstream resolvers are asked for: whole queries that are not ours, and addresses of host names that our
- * records point at. The two differ in which answer counts: a forwarded query goes on to the next resolver until one
- * says NOERROR or NXDOMAIN, a host name takes the first answer of any kind.
+ * Queries the upstream resolvers. It forwards queries for other zones, and resolves host names that catalog records
+ * point to. A forwarded query moves on to the next resolver until one returns NOERROR or NXDOMAIN. A host name lookup
+ * accepts the first response of any kind.
  */
 import { formatGoDurationMs } from '../../codec/index.ts';
 import type { Clock, Logger, Random } from '../../interfaces/index.ts';
@@ -38,12 +38,12 @@ export class Forwarder {
     this.#compress = !options.disableCompression;
   }
 
-  /** Whether there is anybody to ask. */
+  /** Whether any recursor is configured. */
   get available(): boolean {
     return this.#recursors.length > 0;
   }
 
-  /** The first usable answer to the query, as it is; null when nobody has one. */
+  /** Returns the first usable response to the query, or null if no recursor provides one. */
   async forward(query: Query, transport: Transport): Promise<Buffer | null> {
     const question = query.name.text;
     const outgoing = { packet: query.packet, questionEnd: headerBytes + query.name.wire.length + 4 };
@@ -67,7 +67,7 @@ export class Forwarder {
     return null;
   }
 
-  /** Records that a host name outside our zone leads to. */
+  /** Resolves a host name outside the Consul zone to its records. */
   async resolve(name: Name, type: 'A' | 'AAAA'): Promise<readonly ResourceRecord[]> {
     if (!this.available) return [];
     const [high, low] = this.#random.bytes(2) as Uint8Array & [number, number];
@@ -93,7 +93,7 @@ export class Forwarder {
   }
 }
 
-/** Text of what was thrown. */
+/** Returns the message of a thrown value. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

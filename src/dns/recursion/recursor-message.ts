@@ -1,4 +1,4 @@
-/** What we ask recursors, and what they answer: dns-packet writes the one and reads the other. */
+/** Encodes queries to recursors and decodes their responses, using dns-packet. */
 import { type Answer, decode, encode, RECURSION_DESIRED } from 'dns-packet';
 import { messageBytesMax, writeMessage } from '../wire/message-writer.ts';
 import { headerBytes, noBytes, type Query, type ResourceRecord } from '../wire/message.ts';
@@ -6,32 +6,33 @@ import { type Name, parseName } from '../wire/name.ts';
 import { recordBody } from '../wire/record-data.ts';
 import type { OutgoingQuery } from './recursor.ts';
 
-/** The question for a host name; null for the rare one with a dot inside a label, which dns-packet cannot write. */
+/** Builds the query for a host name. Returns null if a label contains a dot, which dns-packet cannot encode. */
 export function questionFor(name: Name, type: 'A' | 'AAAA', id: number): OutgoingQuery | null {
   const text = Buffer.from(name.text, 'latin1').toString();
   const packet = encode({ type: 'query', id, flags: RECURSION_DESIRED, questions: [{ type, name: text }] });
   return packet.subarray(headerBytes, -4).equals(name.wire) ? { packet, questionEnd: packet.length } : null;
 }
 
-/** The records of an answer. @throws Error when it cannot be read. */
+/** Returns the answer section of a response. @throws Error if the response cannot be parsed. */
 export function answersOf(message: Buffer): ResourceRecord[] {
   return (decode(message).answers ?? []).map(recordOf);
 }
 
-/** An answer on its way to the client: the very bytes, but with compressed names, or without, as in our own answers. */
+/** Prepares a recursor's response for the client. Only its name compression is changed, to match local responses. */
 export function forwarded(message: Buffer, query: Query, compress: boolean): Buffer {
   try {
     const read = decode(message);
-    // dns-packet writes names in full.
+    // dns-packet never compresses names.
     const inFull = encode(read);
     const { questions = [], answers = [], authorities = [], additionals = [] } = read;
     if (!compress) {
-      // Questions are never compressed: another one has a name that dns-packet cannot hold, as its records may have.
+      // Questions are never compressed. If the question changed, dns-packet cannot represent its name and may have
+      // corrupted the records too.
       const questionEnd = headerBytes + (questions.length === 0 ? 0 : query.name.wire.length + 4);
       const isSame = inFull.subarray(0, questionEnd).equals(message.subarray(0, questionEnd));
       return isSame && inFull.length <= messageBytesMax ? inFull : message;
     }
-    // The same bytes again: no name was compressed, and nothing was lost on the way.
+    // Identical bytes show that no name was compressed and that decoding lost nothing.
     if (!inFull.equals(message)) return message;
     const sections = {
       answer: answers.map(recordOf),
@@ -41,12 +42,12 @@ export function forwarded(message: Buffer, query: Query, compress: boolean): Buf
     const question = questions.length === 0 ? null : query;
     return writeMessage(query.id, message.readUInt16BE(2), question, sections, { compress });
   } catch {
-    // A truncated message may end anywhere, and there are more kinds of records than dns-packet knows.
+    // A truncated message may end anywhere, and dns-packet does not support every record type.
     return message;
   }
 }
 
-/** A record that dns-packet has read. */
+/** Converts a record that dns-packet decoded. */
 function recordOf(answer: Answer): ResourceRecord {
   const owner = nameOf(answer.name);
   switch (answer.type) {
@@ -68,7 +69,7 @@ function recordOf(answer: Answer): ResourceRecord {
   }
 }
 
-/** @param answer with the root in the place of its last names. */
+/** @param answer a record whose trailing names have been replaced by the root name. */
 function withNames(answer: Answer, names: readonly string[]): Omit<ResourceRecord, 'owner'> {
   const { data, ...fields } = recordBody(answer);
   return { ...fields, head: data.subarray(0, data.length - names.length), names: names.map(nameOf), tail: noBytes };

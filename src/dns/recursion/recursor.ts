@@ -1,6 +1,6 @@
 /**
- * Asks upstream resolvers, strictly in their order. Every exchange has its own socket, so the kernel's random port and
- * the connected peer guard it against forged answers besides the 16-bit id.
+ * Exchanges messages with upstream resolvers, which are tried strictly in order. Each exchange uses its own connected
+ * socket, so the random source port and the peer address protect against forged responses in addition to the 16-bit ID.
  */
 import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
@@ -11,7 +11,7 @@ import { headerBytes } from '../wire/message.ts';
 import type { Transport } from '../wire/truncate.ts';
 
 const dnsPort = 53;
-/** Exchanges at the same time; each holds a file descriptor for at most the recursor timeout. More fail at once. */
+/** The limit on concurrent exchanges. Each holds a file descriptor until its timeout. Further ones fail immediately. */
 const exchangesMax = 256;
 
 export interface Recursor {
@@ -23,11 +23,11 @@ export interface Recursor {
 
 export interface OutgoingQuery {
   readonly packet: Buffer;
-  /** Where its question ends. */
+  /** The offset at which the question section ends. */
   readonly questionEnd: number;
 }
 
-/** Why an exchange gave nothing; never shown to DNS clients. */
+/** The reason why an exchange failed. It is never shown to DNS clients. */
 export class RecursorError extends Error {
   constructor(message: string, options?: { cause?: unknown }) {
     super(message, options);
@@ -36,8 +36,8 @@ export class RecursorError extends Error {
 }
 
 /**
- * Parses `recursors` and resolves host names, once. Duplicates are dropped.
- * @throws RecursorError `Invalid recursor address: …` for what cannot be asked.
+ * Parses `recursors` and resolves their host names once. Duplicates are dropped.
+ * @throws RecursorError `Invalid recursor address: …` for an unusable address.
  */
 export async function resolveRecursors(texts: readonly string[]): Promise<Recursor[]> {
   const recursors = new Map<string, Recursor>();
@@ -74,7 +74,7 @@ function splitHostPort(text: string): { host: string; port: number } {
   return { host, port };
 }
 
-/** Sends queries to recursors; bounded, and everything ends when it is closed. */
+/** Sends queries to recursors with bounded concurrency. Closing it aborts all exchanges. */
 export class RecursorClient {
   readonly #clock: Clock;
   readonly #open = new Set<() => void>();
@@ -85,9 +85,9 @@ export class RecursorClient {
   }
 
   /**
-   * One exchange. Answers that do not belong to the query are ignored until the time is over.
-   * @returns the answer; beyond its question it is not looked at.
-   * @throws RecursorError on timeout, network errors, and at the limit.
+   * Sends one query and waits for its response. Responses that do not match the query are ignored.
+   * @returns the response, of which only the header and the question have been checked.
+   * @throws RecursorError on a timeout or network error, or if the concurrency limit is reached.
    */
   exchange(recursor: Recursor, query: OutgoingQuery, transport: Transport, timeoutMs: number): Promise<Buffer> {
     return new Promise((resolve, reject) => {
@@ -113,7 +113,7 @@ export class RecursorClient {
           return;
         const questions = packet.readUInt16BE(4);
         if (questions > 1) fail('unreadable answer', undefined);
-        // Some leave the question out.
+        // Some resolvers omit the question.
         else if (questions === 0 || repeatsQuestion(packet, query)) finish(() => resolve(packet));
       };
       close =
@@ -168,7 +168,7 @@ function exchangeTcp({ host, port }: Recursor, query: Buffer, onMessage: OnMessa
       onMessage(received.subarray(2, end));
       received = received.subarray(end);
     }
-    // At most one message with its length can be incomplete here.
+    // At most one length-prefixed message can be incomplete here.
     if (received.length > messageBytesMax + 2) onFail('answer too long', undefined);
   });
   return () => {
@@ -177,7 +177,7 @@ function exchangeTcp({ host, port }: Recursor, query: Buffer, onMessage: OnMessa
   };
 }
 
-/** Guards against forged answers: the question is ours, in any letter case. */
+/** Protects against forged responses by checking that the question matches the query, ignoring case. */
 function repeatsQuestion(answer: Buffer, { packet, questionEnd }: OutgoingQuery): boolean {
   const typeAt = questionEnd - 4;
   const nameIn = (message: Buffer): string => message.toString('latin1', headerBytes, typeAt).toLowerCase();

@@ -1,10 +1,10 @@
-/** Which addresses this host has, as far as DNS clients ask them. */
+/** Discovers the host's addresses that DNS clients can send queries to. */
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 
-/** Addresses of one link: a socket for all of them answers from the right one, and there is one for each interface. */
+/** Link-local addresses exist on every interface. The wildcard socket already responds from the correct one. */
 const linkLocalPrefix = 'fe80:';
-/** All of 127.0.0.0/8 is this host, but interfaces show its first address alone. */
+/** All of 127.0.0.0/8 belongs to this host, but the interface list shows only 127.0.0.1. */
 const loopbackPrefix = '127.';
 
 export function isLinkLocal(address: string): boolean {
@@ -15,7 +15,7 @@ export function isLoopback(address: string): boolean {
   return address.startsWith(loopbackPrefix);
 }
 
-/** Addresses of all interfaces that are up, without those of a link; null when the system does not tell them. */
+/** Returns the addresses of all interfaces that are up, except link-local ones, or null if they are unavailable. */
 export function interfaceAddresses(family: 4 | 6): ReadonlySet<string> | null {
   try {
     const addresses = Object.values(networkInterfaces()).flatMap((found = []) => found);
@@ -27,8 +27,8 @@ export function interfaceAddresses(family: 4 | 6): ReadonlySet<string> | null {
 }
 
 /**
- * Loopback addresses that programs of this host have asked at `port` and wait for, by the port they ask from; none
- * where the kernel has no such table, and none of programs that do not connect their socket.
+ * Returns the loopback addresses that local UDP sockets are connected to at `port`, keyed by source port. Unconnected
+ * sockets are not included, and the result is empty without /proc/net/udp.
  */
 export async function askedLoopback(port: number): Promise<ReadonlyMap<number, string>> {
   let table: string;
@@ -40,7 +40,7 @@ export async function askedLoopback(port: number): Promise<ReadonlyMap<number, s
   return readAskedLoopback(table, port);
 }
 
-/** The same from the table's text: `sl local_address rem_address …`, addresses as hexadecimal words of the machine. */
+/** Parses /proc/net/udp. Its columns are `sl local_address rem_address …`, with hex addresses in host byte order. */
 export function readAskedLoopback(table: string, port: number): ReadonlyMap<number, string> {
   const found = new Map<number, string>();
   for (const [, from, word, to] of table.matchAll(/^ *\d+: [\dA-F]{8}:([\dA-F]{4}) ([\dA-F]{8}):([\dA-F]{4}) /gm)) {

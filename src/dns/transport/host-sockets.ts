@@ -1,8 +1,8 @@
 /**
- * UDP at all addresses of the host, with answers that come from the address that was asked: clients drop others. A
- * socket for all addresses leaves that choice to the kernel, which takes the one nearest to the client, and Node
- * cannot overrule it. So every address gets a socket of its own, which the kernel prefers when packets come in. The
- * socket for all stays beside them and gets the rest: questions to an address that is new, which make us look for it.
+ * Listens on UDP at all addresses of the host. A response must come from the address that was queried, or the client
+ * drops it. For a wildcard socket the kernel picks the source address nearest to the client, and Node.js cannot
+ * override that. Each address therefore gets its own socket, which the kernel prefers for incoming packets. The
+ * wildcard socket receives the remaining queries, which are for new addresses and trigger a scan.
  */
 import type { RemoteInfo } from 'node:dgram';
 import { isIPv6 } from 'node:net';
@@ -10,14 +10,14 @@ import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
 import { askedLoopback, interfaceAddresses, isLinkLocal, isLoopback } from './host-addresses.ts';
 import { type OnPacket, openUdpSocket, type UdpSocket } from './udp-socket.ts';
 
-/** Addresses come and go without a word; a look takes 30 ms on a host with a thousand of them (ms). */
+/** The scan interval in ms. Address changes are not signaled, and a scan takes 30 ms with a thousand addresses. */
 const lookEveryMs = 60_000;
 /**
- * A question to an address without a socket makes us look at once, but not so soon after a look in vain (ms). Shorter
- * than clients wait before they ask again.
+ * A query to an address without a socket triggers a scan, except within this time (ms) after a scan that found nothing.
+ * It is shorter than the retry timeout of clients.
  */
 const restMs = 3_000;
-/** Addresses with a socket, thus a file descriptor, of their own. Hosts that balance load can have thousands. */
+/** The limit on per-address sockets, each of which takes a file descriptor. Load balancers can have thousands. */
 const addressesMax = 512;
 const tooMany = `the host has more than ${addressesMax} addresses; name those that clients ask in addresses.dns`;
 
@@ -27,11 +27,11 @@ export interface HostSocketsDependencies {
   readonly onPacket: OnPacket;
 }
 
-/** What a look at the host's addresses has found. */
+/** The result of a scan of the host's addresses. */
 interface Look {
-  /** Addresses that have a socket since. */
+  /** The addresses that got a socket in this scan. */
   readonly fresh: readonly string[];
-  /** See {@link askedLoopback}. */
+  /** See {@link connectedLoopback}. */
   readonly asked: ReadonlyMap<number, string>;
 }
 
@@ -41,7 +41,7 @@ export async function openHostSockets(
   port: number,
   dependencies: HostSocketsDependencies,
 ): Promise<UdpSocket> {
-  // Sockets that share a port would share it with a stranger's too. One that does not share finds out.
+  // A shared socket could share the port with another process. An exclusive bind first checks that it is free.
   const alone = await openUdpSocket(host, port, { ...dependencies, shared: false });
   await alone.close();
   const forAll = new HostSockets(host, alone.port, dependencies);
@@ -54,7 +54,7 @@ class HostSockets implements UdpSocket {
   readonly #host: string;
   readonly #dependencies: HostSocketsDependencies;
   readonly #byAddress = new Map<string, UdpSocket>();
-  /** Addresses without a socket of which the log knows. */
+  /** The addresses without a socket that have already been logged. */
   readonly #told = new Set<string>();
   #forAll: UdpSocket | null = null;
   #looking: Promise<Look> | null = null;
@@ -87,7 +87,7 @@ class HostSockets implements UdpSocket {
     });
   }
 
-  /** Answers what came in at the socket for all addresses. */
+  /** Sends the response to a query that arrived at the wildcard socket. */
   send(reply: Buffer, to: RemoteInfo): void {
     void this.#socketFor(to).then((socket) => socket?.send(reply, to));
   }
@@ -107,12 +107,12 @@ class HostSockets implements UdpSocket {
     if (this.#looking === null && clock.monotonicMs() < this.#restUntilMs) return this.#forAll;
     const { fresh, asked } = await this.#look();
     if (fresh.length === 0) this.#restUntilMs = clock.monotonicMs() + restMs;
-    // Which of several new addresses was asked remains unknown: the client asks again.
+    // With several new addresses the queried one is unknown, so the client may have to retry.
     const at = (isLoopback(address) ? asked.get(port) : undefined) ?? (fresh.length === 1 ? fresh[0] : undefined);
     return (at === undefined ? undefined : this.#byAddress.get(at)) ?? this.#forAll;
   }
 
-  /** Brings the sockets in line with the host's addresses. Who comes while that is under way waits for the same. */
+  /** Synchronizes the sockets with the host's addresses. Concurrent callers share one scan. */
   #look(): Promise<Look> {
     this.#looking ??= this.#adjust().then((look) => {
       this.#looking = null;
@@ -121,7 +121,7 @@ class HostSockets implements UdpSocket {
     return this.#looking;
   }
 
-  /** Opens a socket for each new address, and closes those of addresses that have gone. Never rejects. */
+  /** Opens a socket for each new address and closes the sockets of removed addresses. Never rejects. */
   async #adjust(): Promise<Look> {
     const isV6 = isIPv6(this.#host);
     const onInterfaces = interfaceAddresses(isV6 ? 6 : 4);
@@ -143,7 +143,7 @@ class HostSockets implements UdpSocket {
     return { fresh: missing.filter((address) => this.#byAddress.has(address)), asked };
   }
 
-  /** @returns why the address has no socket now; "" when it has. */
+  /** @returns the error to report, or "" if there is none. */
   async #openAt(address: string): Promise<string> {
     const { logger, onPacket } = this.#dependencies;
     try {
@@ -153,13 +153,13 @@ class HostSockets implements UdpSocket {
       return '';
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
-      // IPv6 addresses are tried out by the kernel before they can be used; others may have gone just now.
+      // An IPv6 address is unusable during duplicate address detection, and any address may just have been removed.
       if (code === 'EADDRNOTAVAIL') return '';
       return code === 'EACCES' ? `${message}; keep CAP_NET_BIND_SERVICE while the agent runs` : message;
     }
   }
 
-  /** One line for all addresses that newly have no socket. */
+  /** Logs one warning for all addresses that have no socket and were not logged before. */
   #tell(addresses: readonly string[], problems: readonly string[]): void {
     const unknown = addresses.flatMap((address, i) =>
       problems[i] === '' || this.#told.has(address) ? [] : { address, error: problems[i] },

@@ -1,24 +1,24 @@
 /**
- * DNS over TCP (RFC 1035 §4.2.2): each message follows its length. Queries of a connection are answered one after the
- * other, in order; while one is worked on, the socket is not read, so a flood waits in the sender.
+ * Serves DNS over TCP (RFC 1035 §4.2.2), where each message has a length prefix. The queries of a connection are
+ * handled in order. The socket is not read while a query is handled, which applies backpressure to the sender.
  */
 import { createServer, type Socket } from 'node:net';
 import type { Listener, ListenerDependencies } from './udp-listener.ts';
 
-/** For the first query of a connection. */
+/** The idle timeout before the first query of a connection. */
 const firstIdleMs = 2000;
-/** Between queries. */
+/** The idle timeout between queries. */
 const idleMs = 8000;
-/** For the client to take an answer. */
+/** The timeout for writing a response. */
 const writeMs = 2000;
 const queriesPerConnectionMax = 128;
-/** Connections of one listener; further ones are closed at once. */
+/** The connection limit of one listener. Further connections are closed immediately. */
 const connectionsMax = 1024;
 
 /** Rejects when the address cannot be bound. */
 export function listenTcp(host: string, port: number, dependencies: ListenerDependencies): Promise<Listener> {
   const sockets = new Set<Socket>();
-  // A client may close its side behind its last query and still wants the answers.
+  // A client may half-close after its last query and still expect the responses.
   const server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
     sockets.add(socket);
     socket.on('close', () => sockets.delete(socket));

@@ -1,21 +1,21 @@
-/** DNS over UDP: a datagram in, at most one datagram out, from the address that was asked. */
+/** Serves DNS over UDP. Each query gets at most one response, sent from the address that was queried. */
 import type { RemoteInfo } from 'node:dgram';
 import type { Clock, Logger, Metrics } from '../../interfaces/index.ts';
 import type { Transport } from '../wire/truncate.ts';
 import { openHostSockets } from './host-sockets.ts';
 import { type OnPacket, openUdpSocket, type ReplySender } from './udp-socket.ts';
 
-/** Queries waiting for an answer at the same time; more are dropped and counted, and clients ask again. */
+/** The limit on concurrent queries. Further queries are dropped and counted, and clients retry them. */
 const queriesMax = 4096;
 
-/** Answers one packet; null sends nothing. Never rejects. */
+/** Returns the response to one packet, or null to send nothing. Never rejects. */
 export type Respond = (packet: Buffer, transport: Transport, client: string) => Promise<Buffer | null>;
 
-/** Replies that need not be made. */
+/** A source of cached responses. */
 export interface Memory {
-  /** The reply to a packet. */
+  /** Returns the cached response to a packet, if there is one. */
   remembered(packet: Buffer): Buffer | undefined;
-  /** Told of all that a turn has sent. */
+  /** Records metrics for the cached responses that were sent in one tick. */
   countRemembered(replies: number, latencyMs: number): void;
 }
 
@@ -37,7 +37,7 @@ export interface Listener {
 export async function listenUdp(host: string, port: number, dependencies: ListenerDependencies): Promise<Listener> {
   const { respond, memory, clock, logger, metrics } = dependencies;
   let waiting = 0;
-  /** Replies from memory that this turn of the event loop has: they leave together, which costs less. */
+  /** The cached responses of this event loop tick. Sending them as a batch is cheaper. */
   let ready: { readonly reply: Buffer; readonly to: RemoteInfo; readonly via: ReplySender }[] = [];
   let readySinceMs = 0;
   const sendReady = (): void => {
@@ -71,7 +71,7 @@ export async function listenUdp(host: string, port: number, dependencies: Listen
   return { host, port: socket.port, close: () => socket.close() };
 }
 
-/** Whether the address stands for all addresses of the host. */
+/** Returns whether `host` is a wildcard address. */
 export function isUnspecified(host: string): boolean {
   return host === '0.0.0.0' || host === '::';
 }

@@ -1,12 +1,12 @@
-/** One UDP socket, with a buffer for bursts and answers that go out without a detour. */
+/** Opens one UDP socket, with a large receive buffer for bursts and no address lookup on send. */
 import { createSocket, type RemoteInfo } from 'node:dgram';
 import { isIPv6 } from 'node:net';
 import type { Logger } from '../../interfaces/index.ts';
 
-/** Kernel buffer: bursts arrive while the event loop does something else. Linux cuts it to `net.core.rmem_max`. */
+/** The kernel buffer holds bursts while the event loop is busy. Linux caps it at `net.core.rmem_max`. */
 const receiveBufferBytes = 2 * 1024 * 1024;
 
-/** Takes an answer back to who asked. */
+/** Sends a response back to the client. */
 export interface ReplySender {
   send(reply: Buffer, to: RemoteInfo): void;
 }
@@ -19,8 +19,8 @@ export interface UdpSocket extends ReplySender {
 export type OnPacket = (packet: Buffer, from: RemoteInfo, via: ReplySender) => void;
 
 /**
- * How sockets for single addresses stand beside the one for all. Sharing by port is for one user's sockets only, so
- * that no other user can put one before ours; Node.js can do it from 22.12 on, and on Linux.
+ * The option that lets per-address sockets share a port with the wildcard socket. SO_REUSEPORT is limited to one user's
+ * sockets, so another user cannot intercept queries. Node.js supports it on Linux from version 22.12.
  */
 const sharing: { readonly reusePort?: boolean; readonly reuseAddr?: boolean } = canSharePort()
   ? { reusePort: true }
@@ -32,8 +32,8 @@ function canSharePort(): boolean {
 }
 
 /**
- * Rejects when the address cannot be bound.
- * @param shared whether other sockets of ours may have the port at other addresses.
+ * Rejects if the address cannot be bound.
+ * @param shared whether the agent's other sockets may bind the same port at other addresses.
  */
 export function openUdpSocket(
   host: string,
@@ -44,7 +44,7 @@ export function openUdpSocket(
   const socket = createSocket({
     type: family === 6 ? 'udp6' : 'udp4',
     ipv6Only: family === 6,
-    // Peers come as addresses; asking the resolver to confirm that costs a tick for every reply.
+    // Destinations are always IP addresses. The default lookup would cost one tick per response.
     lookup: (address, _options, callback) => callback(null, address, family),
     ...(shared ? sharing : {}),
   });
@@ -52,7 +52,7 @@ export function openUdpSocket(
   const opened: UdpSocket = {
     port,
     send(reply, to) {
-      // Port 0 cannot be answered.
+      // A packet cannot be sent to port 0.
       if (open && to.port !== 0) socket.send(reply, to.port, to.address);
     },
     close: () =>
@@ -69,7 +69,7 @@ export function openUdpSocket(
     });
     socket.bind({ address: host, port }, () => {
       socket.removeAllListeners('error');
-      // A reply that cannot be sent (no route, too long) is the client's loss only.
+      // A response that cannot be sent (no route, too long) affects only that client.
       socket.on('error', (error) => logger.warn('failed to respond', { error: error.message }));
       try {
         socket.setRecvBufferSize(receiveBufferBytes);

@@ -1,15 +1,15 @@
 /**
- * IP addresses as the bytes that A and AAAA records carry. The catalog stores addresses as text that may also be a host
- * name; whether it parses here decides between an address record and a CNAME.
+ * Converts between IP address strings and the bytes of A and AAAA records. A catalog address may also be a host name.
+ * It gets an address record if it parses as an IP, and a CNAME otherwise.
  */
 import { isIPv4, isIPv6, SocketAddress } from 'node:net';
 import { recordBody } from './record-data.ts';
 
-/** 4 or 16 bytes; null when `text` is no IP address. An IPv4-mapped IPv6 address is its IPv4 address. */
+/** Returns 4 or 16 bytes, or null if `text` is not an IP address. An IPv4-mapped IPv6 address yields 4 bytes. */
 export function parseAddress(text: string): Uint8Array | null {
   if (isIPv4(text)) return Uint8Array.from(text.split('.'), Number);
   if (!isIPv6(text) || text.includes('%')) return null;
-  // dns-packet misreads `::` that stands for a single group; the usual form has none.
+  // dns-packet misreads a `::` that replaces a single group. The canonical form never has one.
   const bytes = Uint8Array.from(recordBody({ type: 'AAAA', data: usualText(text) }).data);
   const mapped = bytes[10] === 0xff && bytes[11] === 0xff && bytes.subarray(0, 10).every((byte) => byte === 0);
   return mapped ? bytes.slice(12) : bytes;
@@ -26,14 +26,14 @@ export function addressToHex(bytes: Uint8Array): string {
   return hex;
 }
 
-/** The address as programs write it. */
+/** Formats an address in its canonical form. */
 export function addressToText(bytes: Uint8Array): string {
   return bytes.length === 4 ? bytes.join('.') : usualText(addressToHex(bytes).replace(/.{4}(?!$)/g, '$&:'));
 }
 
 /**
- * The address whose reverse name consists of `labels` (lower case, without `in-addr.arpa`'s or `ip6.arpa`'s parent zone
- * cut off); null for partial and malformed names.
+ * Returns the address for a reverse name, or null if the name is partial or malformed. `labels` are lower case and
+ * include `in-addr.arpa` or `ip6.arpa`.
  */
 export function addressOfReverseName(labels: readonly string[]): Uint8Array | null {
   const zone = labels.slice(-2).join('.');
@@ -48,7 +48,7 @@ export function addressOfReverseName(labels: readonly string[]): Uint8Array | nu
   return null;
 }
 
-/** Whether the name is the beginning of reverse names: `10.in-addr.arpa`. */
+/** Returns whether the name is a partial reverse name, such as `10.in-addr.arpa`. */
 export function isReverseBranch(labels: readonly string[]): boolean {
   const zone = labels.slice(-2).join('.');
   return (zone === 'in-addr.arpa' && labels.length < 6) || (zone === 'ip6.arpa' && labels.length < 34);

@@ -1,8 +1,8 @@
 /**
- * Writes a reply into one reused buffer. Name compression keeps a table "suffix text → offset"; the question's name
- * is always at offset 12, so the usual answer (all owners are the question) needs no table at all, and it is filled
- * only when another name appears. The names compressed are those that Consul
- * compresses: SRV targets are written in full but serve as targets for later owners.
+ * Encodes a response into one reused buffer. Name compression uses a table from suffix to offset. The question's name
+ * is always at offset 12, so a typical response, in which every owner is that name, needs no table. The table is filled
+ * only when another name appears. The same names are compressed as in Consul: SRV targets are written in full, but
+ * later owners can point to them.
  */
 import {
   type Edns,
@@ -18,7 +18,7 @@ import { DnsFormatError, type Name } from './name.ts';
 
 /** A DNS message's length field has 16 bits. */
 export const messageBytesMax = 65_535;
-/** Room beyond the largest message, so that single fields need no bounds check. */
+/** Extra space after the largest message, so that single fields need no bounds check. */
 const slackBytes = 1024;
 /** Pointers have 14 bits. */
 const pointerOffsetMax = 0x3fff;
@@ -75,7 +75,7 @@ export function writeMessage(
   return message;
 }
 
-/** Bytes the message would take without OPT; Infinity when more than `bytesMax` (at most 65535). */
+/** Returns the encoded size without the OPT record, or Infinity if it exceeds `bytesMax` (at most 65535). */
 export function messageSize(
   question: { readonly name: Name; readonly type: number; readonly class: number },
   sections: Sections,
@@ -85,7 +85,7 @@ export function messageSize(
   return layOut(question, sections, compress, bytesMax);
 }
 
-/** The reply's flag word: what a query's header says about it plus what the answer says. */
+/** Returns the flags of a response, combining the bits copied from the query with those of the result. */
 export function replyFlags(
   query: Query,
   answer: {
@@ -103,7 +103,7 @@ export function replyFlags(
   return flags;
 }
 
-/** Echoes the client's EDNS with its subnet option; the scope is that subnet, or 0 when the answer is for everybody. */
+/** Echoes the client's EDNS subnet option. The scope is that subnet, or 0 if the response applies to all clients. */
 export function optRecord({ udpSize, clientSubnet }: Edns, dependsOnClient: boolean): OptRecord {
   if (clientSubnet === null) return { udpSize, data: noBytes };
   const { family, sourcePrefix, address } = clientSubnet;
@@ -181,7 +181,7 @@ function writeName(name: Name, compressible: boolean, hasQuestion: boolean): voi
     const offset = offsets.get(suffixes[i]!);
     if (offset === undefined) continue;
     if (!compressible) {
-      // Written in full, but its new suffixes can be pointed at.
+      // The name is written in full, but later names can point to its new suffixes.
       remember(name, 0, i, length);
       writeBytes(wire);
       return;

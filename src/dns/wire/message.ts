@@ -1,8 +1,8 @@
 /**
- * The DNS message (RFC 1035 §4): what we read of a query, and the records of an answer. Queries are read here and not by
- * dns-packet, because their question and their subnet go back byte for byte. All record types have one shape: some bytes,
- * then names, then some bytes, so that one writer can compress the names. A is four bytes and nothing else, SRV six bytes
- * and a name, SOA two names and twenty bytes.
+ * Parses DNS queries and defines the records of a response (RFC 1035 §4). Queries are not parsed with dns-packet,
+ * because the question and the client subnet must be echoed byte for byte. The data of every record type is represented
+ * as bytes, then names, then bytes, so that one writer can compress all names. For example, A has four bytes, SRV has
+ * six bytes and a name, and SOA has two names and twenty bytes.
  */
 import { DnsFormatError, type Name, readName } from './name.ts';
 
@@ -33,7 +33,7 @@ export const flagBit = { QR: 0x8000, AA: 0x0400, TC: 0x0200, RD: 0x0100, RA: 0x0
 const ednsOptionClientSubnet = 8;
 
 export interface ResourceRecord {
-  /** null stands for the name of the question, so that a built record serves every spelling of the question. */
+  /** null means the question's name, so that one record can serve queries in any letter case. */
   readonly owner: Name | null;
   readonly type: number;
   readonly class: number;
@@ -61,18 +61,18 @@ export interface Edns {
 
 export interface Query {
   readonly id: number;
-  /** The header's flag word as it came. */
+  /** The header flags as received. */
   readonly flags: number;
   readonly opcode: number;
   readonly name: Name;
   readonly type: number;
   readonly class: number;
   readonly edns: Edns | null;
-  /** The message itself, without bytes that follow it. */
+  /** The query message without any trailing bytes. */
   readonly packet: Buffer;
 }
 
-/** What a packet is: a query, one that gets a bare header back, or nothing to answer. */
+/** The result of parsing a packet: a query, a header-only error response, or a packet to ignore. */
 export type Received =
   | { readonly kind: 'query'; readonly query: Query }
   | { readonly kind: 'reject'; readonly reply: Buffer }
@@ -101,7 +101,7 @@ export function receive(packet: Buffer): Received {
     let at = end + 4;
     let edns: Edns | null = null;
     for (let i = 0; i < answers + authorities + additionals; i++) {
-      // Counts may promise records that are not there.
+      // The header counts may exceed the records that are present.
       if (at === packet.length) break;
       const record = readRecordHead(packet, at);
       at = record.end;
@@ -160,7 +160,7 @@ function readClientSubnet(options: Buffer): ClientSubnet | null {
   return subnet;
 }
 
-/** What counts of a record in a query. */
+/** The fields that are needed from a record in a query. */
 interface RecordHead {
   readonly type: number;
   readonly class: number;

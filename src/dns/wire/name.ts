@@ -1,8 +1,7 @@
 /**
- * Domain names. A name is parsed once into everything an encoder needs: its wire form, and the text of each suffix,
- * because name compression (RFC 1035 §4.1.4) asks of every suffix "was this written before?". Text is the usual
- * presentation form: labels joined by dots, a final dot, odd bytes escaped as `\.` or `\DDD`.
- * Suffixes are compared exactly, letter case included, so that a name is echoed as it was asked.
+ * Parses domain names. A parsed name holds its wire form and the text of each suffix, because name compression (RFC
+ * 1035 §4.1.4) looks up every suffix. The text is in presentation form, with a final dot and with special bytes escaped
+ * as `\.` or `\DDD`. Suffixes are compared case-sensitively, so that a name is echoed exactly as it was queried.
  */
 
 /** RFC 1035 §2.3.4. */
@@ -10,7 +9,7 @@ const labelBytesMax = 63;
 export const nameBytesMax = 255;
 /** An escape such as `\255` takes four characters for one byte. */
 const nameCharactersMax = 4 * nameBytesMax;
-/** A pointer can only go back; a valid name of 255 bytes has at most 127 labels, so more jumps are a loop. */
+/** A valid name of 255 bytes has at most 127 labels, so more pointer jumps indicate a loop. */
 const pointerJumpsMax = 127;
 
 export interface Name {
@@ -80,7 +79,7 @@ export function parseName(text: string): Name {
 
 /**
  * Reads a name at `offset`, following compression pointers.
- * @returns the name, and the offset behind it.
+ * @returns the name and the offset after it.
  * @throws DnsFormatError
  */
 export function readName(message: Uint8Array, offset: number): { readonly name: Name; readonly end: number } {

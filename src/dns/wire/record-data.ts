@@ -1,12 +1,12 @@
-/** What stands in a record, as bytes (RFC 1035 §3.2): dns-packet writes them. */
+/** Encodes the data of a record (RFC 1035 §3.2) with dns-packet. */
 import { type Answer, encode } from 'dns-packet';
 
-/** Where things are in a message that holds nothing but one record of the root. */
+/** The field offsets in a message that contains only one record, whose owner is the root. */
 const typeAt = 13;
 const classAt = 15;
 const ttlAt = 17;
 const dataAt = 23;
-/** The longest data has a length of 16 bits. */
+/** The data length field has 16 bits. */
 const scratch = Buffer.allocUnsafe(dataAt + 65_535);
 
 /** A record without its owner. */

@@ -1,6 +1,6 @@
 /**
- * Builds the record types that our own answers consist of. Names in their data are kept apart, for they are compressed;
- * dns-packet writes the rest, with the root in the place of each name.
+ * Builds the records of local responses. Names in record data are kept separate so that they can be compressed.
+ * dns-packet encodes the rest, with the root name as a placeholder for each name.
  */
 import type { DnsOptions } from '../options.ts';
 import type { LeaveOut } from '../zones/omitted-records.ts';
@@ -11,7 +11,7 @@ import { recordBody } from './record-data.ts';
 
 /** RFC 1035 §3.3: a character string has one length byte. */
 const textBytesMax = 255;
-/** TXT records of one node: the number of metadata pairs that an agent accepts. So many always fit into a message. */
+/** The TXT record limit per node. It equals the agent's limit on metadata pairs and always fits into a message. */
 const metaRecordsMax = 64;
 
 function record(
@@ -39,7 +39,7 @@ export function isAddress(type: number): boolean {
   return type === recordType.A || type === recordType.AAAA;
 }
 
-/** Whether a question of `type` is answered with an address of this family. */
+/** Returns whether an address of this family matches a query of `type`. */
 export function familyFits(type: number, address: Uint8Array): boolean {
   return type === recordType.ANY || type === addressType(address);
 }

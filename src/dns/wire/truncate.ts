@@ -1,6 +1,6 @@
 /**
- * Cuts an answer to what the transport carries. Records go from the end; ADDITIONAL is then rebuilt from what the
- * remaining SRV targets need. Service and prepared-query answers only.
+ * Truncates service and prepared query responses to the transport's size limit. Records are removed from the end, and
+ * the additional section is then rebuilt for the remaining SRV targets.
  */
 import type { MutableSections } from '../response.ts';
 import { messageBytesMax, messageSize } from './message-writer.ts';
@@ -9,20 +9,20 @@ import type { Name } from './name.ts';
 
 export type Transport = 'udp' | 'tcp';
 
-/** RFC 1035 §2.3.4: what every resolver takes. */
+/** The size that every resolver accepts (RFC 1035 §2.3.4). */
 const udpBytesDefault = 512;
-/** A UDP datagram carries 65,507 bytes, less than a client can announce; the rest is room for the OPT record. */
+/** A UDP datagram carries 65,507 bytes, less than a client can advertise. The difference is for the OPT record. */
 const datagramBytesMax = 65_460;
-/** Above this many records a short UDP answer does not help the asker. */
+/** The upper bound for `udp_answer_limit` in a 512-byte response. More records would not help the client. */
 const udpRecordsMax = 8;
-/** Kept free in UDP messages, as the peer does. */
+/** The bytes left unused in UDP messages, as in Consul. */
 const udpSpareBytes = 7;
-/** 65535 less the peer's allowance for the header. */
+/** 65535 minus Consul's allowance for the header. */
 const tcpBytesMax = 65_523;
 const tcpRecordsMax = 4096;
 /** More SRV records than that never fit. */
 const tcpSrvRecordsMax = 1024;
-/** Further over the limit than this, the number of records is searched for and not counted down. */
+/** If a response exceeds the limit by more than this, a binary search replaces removing records one by one. */
 const searchAboveBytes = 100;
 
 export interface LimitedQuestion {
@@ -32,20 +32,20 @@ export interface LimitedQuestion {
   readonly edns: Edns | null;
 }
 
-/** Most bytes of a UDP answer to this question. */
+/** Returns the maximum size of a UDP response. */
 function udpBytesMax(edns: Edns | null): number {
   return Math.min(Math.max(udpBytesDefault, edns?.udpSize ?? 0), datagramBytesMax);
 }
 
-/** Most records of a UDP answer; Infinity when EDNS offers more than the usual 512 bytes. */
+/** Returns the record limit of a UDP response, or Infinity if EDNS allows more than 512 bytes. */
 function udpRecordLimit(edns: Edns | null, udpAnswerLimit: number): number {
   return udpBytesMax(edns) > udpBytesDefault ? Infinity : Math.min(udpRecordsMax, udpAnswerLimit);
 }
 
-/** Of an answer, at least: its owner by reference, its type, class, TTL and length, and the shortest address. */
+/** The smallest possible record: a compressed owner, the type, class, TTL and length, and an IPv4 address. */
 const recordBytesMin = 16;
 
-/** So many records that more of them could not change what is left after {@link limitSections}. */
+/** Returns the number of records beyond which more records cannot change the result of {@link limitSections}. */
 export function recordsThatMatter(
   transport: Transport,
   { type, edns }: Pick<LimitedQuestion, 'type' | 'edns'>,
@@ -56,12 +56,12 @@ export function recordsThatMatter(
   return Math.min(udpRecordLimit(edns, udpAnswerLimit), Math.ceil(searchedBytes / recordBytesMin)) + 1;
 }
 
-/** Records from the first CNAME to the address that they lead to: only together are they an answer. */
+/** Returns the length of the leading CNAME chain including its address. A partial chain is useless to a client. */
 export function chainLength(answer: readonly ResourceRecord[]): number {
   return answer.findIndex(({ type }) => type !== recordType.CNAME) + 1;
 }
 
-/** Trims `sections` in place; true when something had to go for which TC may be set. */
+/** Truncates `sections` in place. Returns true if records were removed, so that TC may be set. */
 export function limitSections(
   transport: Transport,
   question: LimitedQuestion,
@@ -85,7 +85,7 @@ export function limitSections(
   return sections.answer.length < before;
 }
 
-/** Largest answer that fits; one record always stays. */
+/** Truncates to the largest response that fits, but always keeps one record. */
 function limitSize(
   question: LimitedQuestion,
   sections: MutableSections,
@@ -139,7 +139,7 @@ function cut(sections: MutableSections, records: number): void {
   sections.additional = additionalOf(sections.answer, sections.additional);
 }
 
-/** For each SRV target the first record of that owner, following CNAMEs. */
+/** Returns the first additional record for each SRV target, following CNAMEs. */
 function additionalOf(answer: readonly ResourceRecord[], additional: readonly ResourceRecord[]): ResourceRecord[] {
   if (additional.length === 0) return [];
   const byOwner = new Map<string, ResourceRecord>();

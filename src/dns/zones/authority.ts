@@ -1,5 +1,5 @@
 import type { Clock, Logger, Random } from '../../interfaces/index.ts';
-/** What our zone says of itself: its SOA record, its name servers, and that a name does not exist. */
+/** Builds the zone's SOA and NS records and its negative responses. */
 import type { CheckServiceNode } from '../../model/index.ts';
 import type { DnsOptions } from '../options.ts';
 import type { Domains } from '../parse-query-name.ts';
@@ -15,11 +15,11 @@ import { type LeaveOut, leavingOut, nameOrNull } from './omitted-records.ts';
 import { inRandomOrder } from './shuffle.ts';
 import { nodeAddress } from './translate.ts';
 
-/** Name servers named in one answer. */
+/** The maximum number of name servers in one response. */
 const nameServersMax = 3;
-/** What every datacenter has. */
+/** The `consul` service, which exists in every datacenter. */
 export const nameServerService = { service: 'consul', tag: '', connect: false, ingress: false } as const;
-/** Node names that may stand in an NS record. */
+/** Matches the node names that are valid in an NS record. */
 const validNodeName = /^[A-Za-z0-9\\-]+$/;
 
 export interface AuthorityDependencies {
@@ -95,7 +95,7 @@ export class Authority {
     return answer;
   }
 
-  /** Changes once a second. */
+  /** Returns the SOA record, whose serial changes once per second. */
   soa(): ResourceRecord {
     const unixSeconds = Math.floor(this.#clock.wallMs() / 1000);
     if (this.#soaOfSecond?.unixSeconds !== unixSeconds) {

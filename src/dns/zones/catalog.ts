@@ -1,7 +1,7 @@
 import type { Logger, Metrics } from '../../interfaces/index.ts';
 /**
- * The few named calls that DNS makes, with what all of them share: the agent's default token, stale reads and their
- * limit, and which failures mean "no such name".
+ * Wraps the RPCs that DNS needs. It applies the agent's token and the stale read limit, and identifies the errors that
+ * mean NXDOMAIN.
  */
 import {
   CallError,
@@ -15,16 +15,16 @@ import {
 } from '../../model/index.ts';
 import type { DnsOptions } from '../options.ts';
 
-/** Stale answers older than this are counted. */
+/** Results that are staler than this are counted in the `dns.stale_queries` metric. */
 const staleCountedMs = 5000;
-/** The text of a request for a datacenter that no server knows a way to. */
+/** The error text for a request to a datacenter that no server has a route to. */
 const noPathToDatacenter = 'No path to datacenter';
 
 type Reads = { [M in CallName]: CallReply<M> extends QueryMeta ? M : never }[CallName];
 
 export interface CatalogDependencies {
   readonly caller: NamedCaller;
-  /** Answers from the agent's cache; used for services and nodes when `useCache` is set. */
+  /** Reads through the agent's cache. It is used for services and nodes if `useCache` is set. */
   readonly cachedCaller?: NamedCaller;
   /** The agent's default token. */
   readonly token?: () => string;
@@ -63,7 +63,7 @@ export class Catalog {
     return reply.Nodes;
   }
 
-  /** The node of that name in any letter case, or null. @throws CallError */
+  /** Returns the node with this name, ignoring case, or null. @throws CallError */
   async node(datacenter: string, node: string): Promise<CallReply<'Catalog.ListNodes'>['Nodes'][number] | null> {
     const reply = await this.#read(this.#cached, 'Catalog.NodeServices', {
       Datacenter: datacenter,
@@ -84,7 +84,7 @@ export class Catalog {
     return reply.Nodes;
   }
 
-  /** Instances of whatever service at an address. @throws CallError */
+  /** Returns the instances of any service at an address. @throws CallError */
   async instancesAt(datacenter: string, address: string): Promise<CallReply<'Catalog.ServiceNodes'>['ServiceNodes']> {
     const reply = await this.#read(this.#dependencies.caller, 'Catalog.ServiceNodes', {
       Datacenter: datacenter,
@@ -97,8 +97,8 @@ export class Catalog {
   }
 
   /**
-   * The result of a prepared query.
-   * @param from the agent asked, and the address of who asks it, for sorting by distance.
+   * Executes a prepared query.
+   * @param from this agent and the client's IP address, for sorting by distance.
    * @throws CallError
    */
   async executeQuery(

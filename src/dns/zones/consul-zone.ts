@@ -1,4 +1,4 @@
-/** Answers names of our domain: nodes, services, prepared queries, addresses, and the host names they lead to. */
+/** Resolves names in the Consul domain: nodes, services, prepared queries, addresses and their CNAME targets. */
 import { parseGoDurationMs } from '../../codec/index.ts';
 import type { Clock, Logger, Random } from '../../interfaces/index.ts';
 import type { Node } from '../../model/index.ts';
@@ -39,16 +39,16 @@ import { type LeaveOut, leavingOut, nameOrNull } from './omitted-records.ts';
 import { inRandomOrder } from './shuffle.ts';
 import { nodeAddress } from './translate.ts';
 
-/** Names of our own zone resolved below a CNAME, one inside the other. */
+/** The maximum depth of nested CNAME lookups within the Consul zone. */
 const resolutionDepthMax = 3;
-/** Records of a resolved host name that go into an answer for a client without EDNS. */
+/** The maximum number of records from a resolved host name in a response without EDNS. */
 const resolvedRecordsMax = 5;
-/** Host names resolved for one SRV answer; further ones are named without their addresses. */
+/** The maximum number of host names resolved for one SRV response. Further targets are returned without addresses. */
 const resolutionsMax = 64;
 
-/** A question, or a host name that an answer leads to. */
+/** The client's question, or an internal lookup of a CNAME target. */
 interface Question extends LimitedQuestion {
-  /** What the client asked. */
+  /** The client's original query. */
   readonly origin: Query;
 }
 
@@ -91,7 +91,7 @@ export class OwnZone {
   async answer(query: Query, labels: readonly string[], transport: Transport, client: string): Promise<Answer> {
     const { name, type, class: klass, edns } = query;
     if (type === recordType.AXFR) return emptyAnswer(responseCode.NOTIMP);
-    // Consul answers with the zone's own records at every name below it; no resolver takes them there.
+    // Consul returns the zone's SOA and NS records for every subdomain, but resolvers accept them only at the apex.
     const ofZone = type === recordType.SOA || type === recordType.NS;
     if (ofZone && (edns === null || isApex(labels, this.#domains))) return await this.#aboutZone(query);
     const question = { name, type, class: klass, edns, origin: query };
@@ -106,12 +106,12 @@ export class OwnZone {
       answer.answer = [this.#authority.soa()];
       answer.authority = servers.records;
     } else answer.answer = servers.records;
-    // The alternative domain has the records of the primary one: a resolver wants them under the name it asked for.
+    // The alternative domain reuses the primary domain's records, and a resolver expects the queried name as owner.
     if (edns !== null) answer.answer = answer.answer.map((record) => ({ ...record, owner: null }));
     return answer;
   }
 
-  /** Answers a name of our zone by what it asks for. */
+  /** Resolves a name in the Consul zone according to its kind of lookup. */
   async #lookUp(
     question: Question,
     labels: readonly string[],
@@ -156,7 +156,7 @@ export class OwnZone {
     const { type } = question;
     const answer = emptyAnswer(responseCode.NOERROR);
     const wantsMeta = type === recordType.ANY || type === recordType.TXT;
-    // Consul says so without a look whether the node exists.
+    // Consul returns an empty response here without checking whether the node exists.
     if (!wantsMeta && !isAddress(type) && question.edns === null) return answer;
     const datacenter = lookup.datacenter || this.#options.datacenter;
     const node = await this.#catalog.node(datacenter, lookup.node);
@@ -177,7 +177,7 @@ export class OwnZone {
         }
       } else if (familyFits(type, address)) answer.answer.push(addressRecord(null, this.#nodeTtl, address));
     }
-    // Metadata is a map: its order means nothing, and must not look as if it did.
+    // Metadata is an unordered map. Shuffling it keeps clients from relying on an order.
     if (wantsMeta || this.#options.nodeMetaTxt) {
       const meta = inRandomOrder(this.#metaOf(node), this.#random);
       (wantsMeta ? answer.answer : answer.additional).push(...meta);
@@ -185,7 +185,7 @@ export class OwnZone {
     return answer;
   }
 
-  /** Built once: a node that changes is another object. */
+  /** The records are cached per node object. A node that changes is replaced by a new object. */
   #metaOf(node: Node): readonly ResourceRecord[] {
     let records = this.#metaByNode.get(node);
     if (records === undefined) {
@@ -214,7 +214,7 @@ export class OwnZone {
     return await this.#answerInstances(question, drawn, ttl, transport, depth);
   }
 
-  /** A prepared query has filtered and sorted its result itself. */
+  /** The result of a prepared query is already filtered and sorted. */
   async #lookUpQuery(
     question: Question,
     lookup: Extract<Lookup, { kind: 'query' }>,
@@ -259,7 +259,7 @@ export class OwnZone {
     };
   }
 
-  /** The answer that prepared instances give, in their order: built and limited. */
+  /** Builds and truncates the response for prepared instances, keeping their order. */
   async #answerInstances(
     question: Question,
     prepared: Iterable<Instance>,
@@ -268,13 +268,13 @@ export class OwnZone {
     depth: number,
   ): Promise<Answer> {
     const answer = emptyAnswer(responseCode.NOERROR);
-    // What lies beyond the first record too many is cut anyway.
+    // Any records after the first one over the limit would be truncated anyway.
     const enough = recordsThatMatter(transport, question, this.#options.udpAnswerLimit);
     if (question.type === recordType.SRV) await this.#collectSrv(question, prepared, ttl, depth, enough, answer);
     else await this.#collectAddresses(question, prepared, ttl, depth, enough, answer);
     const chain = chainLength(answer.answer);
     const trimmed = limitSections(transport, question, answer, this.#options);
-    // A chain that lost its address says nothing: the client has to ask over TCP.
+    // A CNAME chain without its address is useless, so TC makes the client retry over TCP.
     answer.truncated =
       trimmed && (this.#options.enableTruncate || (chain > 1 && answer.answer.at(-1)?.type === recordType.CNAME));
     if (answer.answer.length === 0 && !answer.truncated) answer.authority = [this.#authority.soa()];
@@ -338,7 +338,7 @@ export class OwnZone {
     }
   }
 
-  /** It exists when its datacenter does. @throws CallError */
+  /** An empty non-terminal exists if its datacenter exists. @throws CallError */
   async #lookUpBranch({ datacenter }: Extract<Lookup, { kind: 'branch' }>): Promise<Answer> {
     if (datacenter !== '' && datacenter !== this.#options.datacenter) {
       await this.#catalog.serviceInstances(datacenter, nameServerService);
@@ -352,7 +352,7 @@ export class OwnZone {
     return answer;
   }
 
-  /** CNAME, A and AAAA records a host name leads to, as services answer them. */
+  /** Resolves a host name to the CNAME, A and AAAA records for a service response. */
   async #resolveForService(name: Name, question: Question, ttl: number, depth: number): Promise<ResourceRecord[]> {
     const resolved = await this.#resolve(name, question, depth);
     const kept =
@@ -360,7 +360,7 @@ export class OwnZone {
     return kept.map((record) => ({ ...record, ttl }));
   }
 
-  /** @param question for which the host name was found */
+  /** @param question the question whose lookup found the host name. */
   async #resolve(name: Name, question: Question, depth: number): Promise<ResourceRecord[]> {
     const labels = lookupLabels(name);
     let found: readonly ResourceRecord[];
@@ -386,18 +386,18 @@ export class OwnZone {
     if (type === recordType.AAAA && edns !== null) return await this.#forwarder.resolve(name, 'AAAA');
     const [v4, v6] = await Promise.all([this.#forwarder.resolve(name, 'A'), this.#forwarder.resolve(name, 'AAAA')]);
     const addresses = v6.filter((record) => record.type === recordType.AAAA);
-    // Without an IPv6 address there is the IPv4 one, as Consul answers.
+    // As in Consul, the IPv4 address is returned if there is no IPv6 address.
     if (addresses.length === 0) return v4;
     return type === recordType.AAAA || !v4.some((record) => record.type === recordType.A) ? v6 : [...v4, ...addresses];
   }
 
-  /** Whether addresses for far clients are answered for records of this datacenter. */
+  /** Returns whether WAN addresses are used for records of the given datacenter. */
   #wan(datacenter: string): boolean {
     return this.#options.translateWanAddrs && datacenter !== '' && datacenter !== this.#options.datacenter;
   }
 }
 
-/** The subnet's address in full: the option leaves its last bytes out. */
+/** Pads the subnet to a full address, because the option omits trailing bytes. */
 function subnetAddress({ family, address }: ClientSubnet): string {
   const full = new Uint8Array(family === 1 ? 4 : 16);
   full.set(address.subarray(0, full.length));

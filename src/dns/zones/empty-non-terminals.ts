@@ -1,13 +1,13 @@
 /**
- * Whether names stand below one that has no records: nodes, tags and prepared queries may have dots. Resolvers that ask
- * label by label (RFC 9156) give up at a name that does not exist.
+ * Detects empty non-terminals, which are names that have subdomains but no records. They occur because nodes, tags and
+ * prepared queries may contain dots. Resolvers with QNAME minimization (RFC 9156) stop at an NXDOMAIN response.
  */
 import type { Clock } from '../../interfaces/index.ts';
 import type { Lookup } from '../parse-query-name.ts';
 import { nameBytesMax } from '../wire/name.ts';
 import type { Catalog } from './catalog.ts';
 
-/** Names that are not there are asked for often, and a client agent fetches the lists from its servers. */
+/** The lists are cached, because nonexistent names are queried often and a client agent must fetch them by RPC. */
 const listsKeptMs = 10_000;
 
 interface Kept {
@@ -27,7 +27,7 @@ export class NamesBelow {
     this.#catalog = catalog;
   }
 
-  /** Whether the name of a node is the end of another's. @throws CallError */
+  /** Returns whether `node` is a domain suffix of another node's name. @throws CallError */
   async ofNode(datacenter: string, node: string): Promise<boolean> {
     const ends = await this.#endsOfAll(this.#nodes, datacenter, async () =>
       (await this.#catalog.nodes(datacenter)).map(({ Node }) => Node),
@@ -35,7 +35,7 @@ export class NamesBelow {
     return ends.has(node);
   }
 
-  /** The same of a prepared query, as far as the token may see them. @throws CallError */
+  /** Like {@link ofNode}, for the prepared queries that the token can see. @throws CallError */
   async ofQuery(datacenter: string, query: string): Promise<boolean> {
     const ends = await this.#endsOfAll(this.#queries, datacenter, async () =>
       (await this.#catalog.queries(datacenter)).map(({ Name }) => Name),
@@ -61,7 +61,9 @@ export class NamesBelow {
     return kept.ends;
   }
 
-  /** Whether a tag is the end of another's, or the name stands above RFC 2782 names. @throws CallError */
+  /**
+   * Returns whether the tag is a suffix of another tag, or the name is a parent of RFC 2782 names. @throws CallError
+   */
   async ofService(datacenter: string, lookup: Extract<Lookup, { kind: 'service' }>): Promise<boolean> {
     if (lookup.tag === '') return lookup.service.startsWith('_');
     const instances = await this.#catalog.serviceInstances(datacenter, { ...lookup, tag: '' });

@@ -1,8 +1,8 @@
 import type { Random } from '../../interfaces/index.ts';
 /**
- * Service instances as prepared answers. What an instance contributes depends on the question's type and the TTL only,
- * so it is built once and kept beside the list that the named call returned: lists are immutable, and the same list
- * comes back until the service changes. A query then shuffles and copies references.
+ * Prepares the DNS records of service instances. An instance's records depend only on the query type and the TTL, so
+ * they are built once and cached by the list that the RPC returned. Those lists are immutable, and the same list is
+ * returned until the service changes. A query then only shuffles and copies references.
  */
 import type { CheckServiceNode } from '../../model/index.ts';
 import { addressToHex, parseAddress } from '../wire/address.ts';
@@ -14,23 +14,23 @@ import { inRandomOrder } from './shuffle.ts';
 import { nodeAddress, serviceAddress, servicePort } from './translate.ts';
 
 export interface InstanceSettings {
-  /** Of the answer, for targets. */
+  /** The datacenter of the instances, used in SRV targets. */
   readonly datacenter: string;
   /** Primary domain with final dot. */
   readonly domain: string;
-  /** Answer WAN addresses. */
+  /** Whether to return WAN addresses. */
   readonly wan: boolean;
   readonly nodeMetaTxt: boolean;
   readonly onLeftOut: LeaveOut;
 }
 
-/** What one instance adds to an answer. */
+/** The records that one instance adds to a response. */
 export interface Instance {
-  /** Finds duplicates among SRV answers: node, address and port. */
+  /** The node, address and port, used to deduplicate SRV records. */
   readonly srvKey: string;
   /**
-   * `address`: the records are complete. `hostName`: the address is a host name, to be resolved for every answer;
-   * `first` (SRV or CNAME) leads to it, and `self` is used instead when that name is the question itself.
+   * For `address`, the records are complete. For `hostName`, the name must be resolved for every response. `first` is
+   * the SRV or CNAME record that points to it, and `self` is used instead if that name is the queried name.
    */
   readonly target: Target | HostName;
   /** Node metadata for ADDITIONAL, SRV only. */
@@ -39,7 +39,7 @@ export interface Instance {
 
 export interface HostName {
   readonly kind: 'hostName';
-  /** Finds duplicates among address answers. */
+  /** The key for deduplicating address records. */
   readonly key: string;
   readonly name: Name;
   readonly first: ResourceRecord;
@@ -48,13 +48,13 @@ export interface HostName {
 
 export interface Target {
   readonly kind: 'address';
-  /** Finds duplicates among address answers. */
+  /** The key for deduplicating address records. */
   readonly key: string;
   readonly answer: readonly ResourceRecord[];
   readonly additional: readonly ResourceRecord[];
 }
 
-/** Instances that may be answered: none of their checks, nor their node's, is critical (or not passing). */
+/** Keeps the instances with no critical service or node check, or with only passing checks if `onlyPassing` is set. */
 export function healthy(instances: readonly CheckServiceNode[], onlyPassing: boolean): CheckServiceNode[] {
   return instances.filter((instance) => isHealthy(instance, onlyPassing));
 }
@@ -70,9 +70,9 @@ function weightOf({ Service, Checks }: CheckServiceNode): number {
 }
 
 /**
- * Prepares, as far as they are read, the answers of `instances` to a question of `type`; those with nothing to say are left out. So is one whose
- * address or node is no name that DNS can hold: the peer falls silent about the whole service then, which takes all
- * others out with it.
+ * Lazily prepares the records of `instances` for a query of `type`. Instances without matching records are skipped. So
+ * is an instance whose address or node is not a valid DNS name. Consul sends no response at all in that case, which
+ * makes the other instances unreachable too.
  */
 export function* preparingInstances(
   instances: Iterable<CheckServiceNode>,
@@ -147,7 +147,7 @@ function prepareInstance(
   return { srvKey: `${Node.Node}:${forService}:${port}`, target: answer, meta };
 }
 
-/** Metadata is an extra: what cannot be written of it does not keep the instance from being found. */
+/** Metadata is optional, so a record that cannot be encoded does not exclude the instance. */
 function metaOf(
   nodeName: string,
   ttl: number,
@@ -163,17 +163,17 @@ function metaOf(
   }
 }
 
-/** Most prepared variants kept for one list: question types × TTLs that letter case and wildcards can produce. */
+/** The maximum number of cached variants per list. Variants differ by query type and TTL. */
 const variantsMax = 8;
 
-/** Longer lists are not prepared as a whole: an answer has room for few of them, and others would wait. */
+/** Longer lists are prepared lazily, because a response holds few instances and preparing all would block others. */
 const preparedMax = 2000;
 
-/** Prepared answers beside the lists they were made of. */
+/** Caches prepared records by the instance list that they were built from. */
 export class InstanceCache {
   readonly #prepared = new WeakMap<readonly CheckServiceNode[], Map<string, readonly Instance[]>>();
 
-  /** Prepared answers of the healthy ones of `instances`, in random order; null when none is healthy. */
+  /** Returns the prepared records of the healthy instances in random order, or null if none is healthy. */
   draw(
     instances: readonly CheckServiceNode[],
     onlyPassing: boolean,
@@ -219,7 +219,7 @@ function* healthyOf(instances: Iterable<CheckServiceNode>, onlyPassing: boolean)
   for (const instance of instances) if (isHealthy(instance, onlyPassing)) yield instance;
 }
 
-/** Questions that get equal answers share one variant; 0 stands for all types that services have no record of. */
+/** Maps query types with identical responses to one variant. 0 covers all types that services have no records for. */
 export function preparedType(type: number): number {
   switch (type) {
     case recordType.A:

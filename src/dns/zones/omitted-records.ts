@@ -1,8 +1,8 @@
-/** What DNS cannot hold is left out of answers, and the log says so. */
+/** Omits records that DNS cannot represent, and logs a warning for them. */
 import type { Logger } from '../../interfaces/index.ts';
 import { DnsFormatError, type Name, parseName } from '../wire/name.ts';
 
-/** Told of each record that cannot be written and is left out. */
+/** Called for each record that is omitted because it cannot be encoded. */
 export type LeaveOut = (error: DnsFormatError) => void;
 
 export function leavingOut(logger: Logger): LeaveOut {
@@ -10,7 +10,7 @@ export function leavingOut(logger: Logger): LeaveOut {
     logger.warn('A record was left out of DNS answers because it cannot be written', { error: error.message });
 }
 
-/** The name, or null when DNS cannot hold it; then the record that would carry it is left out. */
+/** Parses a name. If it is not a valid DNS name, reports its record as omitted and returns null. */
 export function nameOrNull(text: string, leaveOut: LeaveOut): Name | null {
   try {
     return parseName(text);

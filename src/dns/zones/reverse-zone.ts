@@ -1,5 +1,5 @@
 import type { Logger } from '../../interfaces/index.ts';
-/** From an address to the name that has it. */
+/** Resolves reverse (PTR) lookups from an address to a node or service name. */
 import type { Node } from '../../model/index.ts';
 import type { DnsOptions } from '../options.ts';
 import { messageOf } from '../recursion/forwarder.ts';
@@ -9,7 +9,7 @@ import { ptrRecord } from '../wire/records.ts';
 import type { Catalog } from './catalog.ts';
 import { type LeaveOut, leavingOut, nameOrNull } from './omitted-records.ts';
 
-/** A node by its address; the record is built when it is first asked for. */
+/** An entry in the index of nodes by address. Its record is built lazily. */
 interface ReverseEntry {
   readonly node: string;
   record: ResourceRecord | null;
@@ -23,7 +23,7 @@ export class ReverseZone {
   readonly #leaveOut: LeaveOut;
   readonly #nodesByAddress = new WeakMap<readonly Node[], ReadonlyMap<string, ReverseEntry>>();
 
-  /** @param domain the primary one, with final dot. */
+  /** @param domain the primary domain, with a final dot. */
   constructor(logger: Logger, { datacenter }: DnsOptions, catalog: Catalog, domain: string) {
     this.#logger = logger;
     this.#datacenter = datacenter;
@@ -32,7 +32,7 @@ export class ReverseZone {
     this.#leaveOut = leavingOut(logger);
   }
 
-  /** PTR to the node, else to the service, at the address that a reverse name stands for. */
+  /** Returns the PTR record for a reverse name. It points to the node at that address, or else to a service. */
   async record(labels: readonly string[]): Promise<ResourceRecord | null> {
     const address = addressOfReverseName(labels);
     if (address === null) return null;

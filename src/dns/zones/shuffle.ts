@@ -1,7 +1,7 @@
-/** Uniformly random order, drawn as far as it is read. */
+/** A lazy Fisher-Yates shuffle, which draws only as many items as the caller reads. */
 import type { Random } from '../../interfaces/index.ts';
 
-/** Of longer lists few are drawn: only those that have changed places are kept, in place of a copy. */
+/** Longer lists are not copied. Few of their items are read, so only the swapped positions are stored. */
 const copiedMax = 2000;
 
 export function* inRandomOrder<T>(items: readonly T[], random: Random): Generator<T> {

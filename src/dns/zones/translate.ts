@@ -1,6 +1,6 @@
 /**
- * Which of a record's addresses is answered: plain, tagged by family, or WAN. A question for both families prefers
- * IPv6.
+ * Selects which address of a node or service is returned: the plain, family-tagged or WAN address. A query for both
+ * families prefers IPv6.
  */
 import type { Node, NodeService } from '../../model/index.ts';
 import { recordType } from '../wire/message.ts';
@@ -16,7 +16,7 @@ function choose(address: string, tagged: Tagged, wan: boolean, type: number): st
   return v6 || v4 || plain;
 }
 
-/** `wan`: addresses are translated and the record is of another datacenter. */
+/** `wan` is true if address translation is enabled and the node is in another datacenter. */
 export function nodeAddress(node: Node, wan: boolean, type: number): string {
   return node.TaggedAddresses === null || node.TaggedAddresses === undefined
     ? node.Address
