@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { blake2b256 } from '../../../src/codec/index.ts';
 
-/** Made with Python's hashlib.blake2b(text, digest_size=32). */
+/** These vectors were generated with Python's hashlib.blake2b(text, digest_size=32). */
 const vectors: readonly (readonly [text: string, hash: string])[] = [
   ['', '0e5751c026e543b2e8ab2eb06099daa1d1e5df47778f7787faab45cdf12fe3a8'],
   ['abc', 'bddd813c634239723171ef3fee98579b94964e3bb1cb3e427262c8c068d52319'],
@@ -12,7 +12,7 @@ const vectors: readonly (readonly [text: string, hash: string])[] = [
 ];
 
 describe('BLAKE2b-256', () => {
-  test.each(vectors)('of %j', (text, hash) => {
+  test.each(vectors)('hashes %j', (text, hash) => {
     expect(Buffer.from(blake2b256(Buffer.from(text))).toString('hex')).toBe(hash);
   });
 });

@@ -1,4 +1,4 @@
-// Expressions and answers of the recorded conversations (golden/http/filter-*.json), without the HTTP around them.
+// Tests the expressions and results recorded in golden/http/filter-*.json, without the HTTP layer.
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { compileFilter, FilterError } from '../../../src/codec/index.ts';
@@ -140,7 +140,7 @@ describe('compileFilter', () => {
     ['ServiceAddress == ""', 'f1 f2 f3'],
     ['  ( ServicePort==82 )  ', 'f3'],
     ['Datacenter == dc1\n\tand\rServicePort == 82', 'f3'],
-  ])('instances: %s', (expression, expected) => {
+  ])('filters service instances by %s', (expression, expected) => {
     if (expected === undefined) {
       expect(() => compileFilter(expression, serviceNodeFilterFields)).toThrow(FilterError);
     } else {
@@ -168,11 +168,11 @@ describe('compileFilter', () => {
     ['Service.TaggedAddresses.lan.Port == 5', 'n3'],
     ['lan in Service.TaggedAddresses', 'n3'],
     ['Node.Node == "fn-2" and Checks is empty', 'n2'],
-  ])('health entries: %s', (expression, expected) => {
+  ])('filters health entries by %s', (expression, expected) => {
     expect(selected(expression, checkServiceNodeFilterFields, entries).join(' ')).toBe(expected);
   });
 
-  test('a service without the selected block does not match (the peer drops the connection)', () => {
+  test('a service without the selected struct does not match (Consul drops the connection)', () => {
     expect(selected('Proxy.MeshGateway.Mode == ""', nodeServiceFilterFields, { web: { ID: 'web' } })).toEqual([]);
     expect(selected('Connect.Native == false', nodeServiceFilterFields, { web: { ID: 'web' } })).toEqual([]);
   });
@@ -237,12 +237,12 @@ describe('compileFilter', () => {
     expect(() => compileFilter(expression, nodeFilterFields)).toThrow(message);
   });
 
-  test('a chain of a thousand alternatives is no nesting', () => {
+  test('a chain of 1,000 alternatives does not hit the nesting limit', () => {
     const expression = Array.from({ length: 1000 }, (_, i) => `Port == ${i}`).join(' or ');
     expect(compileFilter(expression, nodeServiceFilterFields)({ Port: 999 })).toBe(true);
   });
 
-  test('any text is a filter or a FilterError', () => {
+  test('any input either compiles or throws a FilterError', () => {
     const word = fc.constantFrom(
       ...'Node Meta .a ["a"] == != not and or in is empty matches contains ( ) "x" `y` -1 1.5 " \\ [ x'.split(' '),
       ' ',
@@ -261,11 +261,11 @@ describe('compileFilter', () => {
   });
 });
 
-describe('hundreds of the worst regular expressions', () => {
+describe('the regular expression budget', () => {
   const worst = Array.from({ length: 200 }, (_, n) => `Output matches "(a?){400}${n}$"`).join(' or ');
   const record = { Output: 'a'.repeat(4_000) };
 
-  test('are given up, and the next evaluation begins anew', () => {
+  test('aborts a filter with 200 worst-case patterns, and is reset by renew', () => {
     const filter = compileFilter(worst, healthCheckFilterFields);
     const refusal = /take too long on so many records/;
     expect(() => filter(record)).toThrow(refusal);
@@ -274,7 +274,7 @@ describe('hundreds of the worst regular expressions', () => {
     expect(filter({ Output: 'x' })).toBe(false);
   });
 
-  test('do not stand in the way of ordinary ones on many records', () => {
+  test('allows ordinary patterns on 50,000 records', () => {
     const filter = compileFilter(
       'Node matches "^node-[0-9]+$" and Output matches "HTTP.*200"',
       healthCheckFilterFields,

@@ -14,7 +14,7 @@ describe('compileGoSubmatch', () => {
     ['(a)|(b)', 'b', ['b', '', 'b']],
     ['(?P<x>a+)(?:b)(c?)', 'zaab', ['aab', 'aa', '']],
     ['(?i)(A)b', 'aB', ['aB', 'a']],
-    // A group in a loop keeps what it took last, also when the last round went another way.
+    // A repeated group keeps its last capture, even if the last iteration took another branch.
     ['(?:(a)|b)*', 'ab', ['ab', 'a']],
     ['(a|b){2}', 'ab', ['ab', 'b']],
     ['b*', 'aab', ['']],
@@ -24,7 +24,7 @@ describe('compileGoSubmatch', () => {
     expect(compileGoSubmatch(pattern)(text)).toEqual(expected);
   });
 
-  test('refuses what Go refuses', () => {
+  test("rejects an invalid pattern with Go's error", () => {
     expect(() => compileGoSubmatch('(')).toThrow(new GoRegexpError('missing closing )', '('));
   });
 
@@ -36,7 +36,7 @@ describe('compileGoSubmatch', () => {
   const pattern = fc.array(sequence, { minLength: 1, maxLength: 3 }).map((parts) => parts.join('|'));
   const text = fc.string({ unit: fc.constantFrom('a', 'b', 'c'), maxLength: 12 });
 
-  test('prefers what a backtracking engine finds first', () => {
+  test('returns the same match as a backtracking engine', () => {
     fc.assert(
       fc.property(pattern, text, (source, subject) => {
         const found = new RegExp(source).exec(subject);

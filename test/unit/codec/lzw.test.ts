@@ -1,4 +1,4 @@
-// Both flavours of the recorded streams, byte for byte, and streams nobody would write.
+// Tests recorded streams byte for byte, with and without a leading clear code, and malformed streams.
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -31,7 +31,7 @@ describe('recorded streams', () => {
   });
 });
 
-test('what is compressed comes back', () => {
+test('compressed data round-trips', () => {
   const bytes = fc.oneof(
     fc.uint8Array({ maxLength: 20_000 }),
     fc.array(fc.constantFrom(1, 2, 3), { maxLength: 20_000 }).map((list) => Uint8Array.from(list)),
@@ -46,8 +46,8 @@ test('what is compressed comes back', () => {
   );
 });
 
-test('a full table without a clear code goes on at 12 bits', () => {
-  // Literals only: the table fills after 4096 - 258 + 1 codes, and each code after that still is 12 bits wide.
+test('decoding continues with 12-bit codes if the table fills without a clear code', () => {
+  // The stream has only literals. The table fills after 4096 - 258 + 1 codes, and later codes stay 12 bits wide.
   const bits: number[] = [];
   let width = 9;
   let high = 257;
@@ -65,24 +65,24 @@ test('a full table without a clear code goes on at 12 bits', () => {
   expect(plain.every((byte, i) => byte === i % 251)).toBe(true);
 });
 
-describe('refused', () => {
-  test('a stream that expands beyond the limit', () => {
+describe('invalid streams', () => {
+  test('a stream that expands beyond the limit is rejected', () => {
     const bomb = encodeLzw(new Uint8Array(100_000));
     expect(() => decodeLzw(bomb, 99_999)).toThrow('expands to more than 99999 bytes');
     expect(decodeLzw(bomb, 100_000).length).toBe(100_000);
   });
 
-  test('a stream without end', () => {
+  test('a stream without an end code is rejected', () => {
     expect(() => decodeLzw(encodeLzw(new Uint8Array(50)).subarray(0, 3), limit)).toThrow(LzwError);
     expect(() => decodeLzw(new Uint8Array(), limit)).toThrow('before its end code');
   });
 
-  test('a code above the next entry', () => {
+  test('a code above the next table entry is rejected', () => {
     // 300 in 9 bits, as the first code.
     expect(() => decodeLzw(Uint8Array.of(300 & 0xff, 300 >> 8, 0), limit)).toThrow('code 300 before its entry');
   });
 
-  test('random bytes give bytes or an LzwError, never more than the limit', () => {
+  test('random bytes either decode within the limit or throw an LzwError', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), (bytes) => {
         try {

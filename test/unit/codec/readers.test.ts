@@ -1,4 +1,4 @@
-// Every reader of what people write reads it or says what is wrong, whatever stands there: nothing else is thrown.
+// Tests that every parser of user input either succeeds or throws its own error type, for any input.
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
@@ -69,13 +69,13 @@ const readers: readonly [string, (text: string) => unknown, readonly (new (...ar
   ['JSON', (text) => parseJsonFile(text, { places: new TextPlaces() }), [GoJsonError]],
   ['YAML', (text) => parseYamlFile(text, new TextPlaces()), [YamlFileError]],
   ['durations', parseGoDuration, [GoDurationError]],
-  ['templates of containers', (text) => parseTemplate(text, sample), [TemplateError]],
-  ['templates of queries', compileHil, [HilError]],
+  ['container templates', (text) => parseTemplate(text, sample), [TemplateError]],
+  ['query templates', compileHil, [HilError]],
   ['selectors', (text) => splitSelectorFlag(text).map(parseSelectorTerm), []],
   ['words', splitWords, []],
 ];
 
-test.each(readers)('%s', (_, read, errors) => {
+test.each(readers)('the parser for %s throws only its own errors on random input', (_, read, errors) => {
   fc.assert(
     fc.property(texts, (text) => {
       try {
@@ -88,7 +88,7 @@ test.each(readers)('%s', (_, read, errors) => {
   );
 });
 
-test.each(readers)('%s, nested deeper than anybody writes', (_, read, errors) => {
+test.each(readers)('the parser for %s throws only its own errors on deeply nested input', (_, read, errors) => {
   for (const opening of ['{', '[', '(', '{"a":', 'a {', '- ', '{{if .Name}}', '${', '!(']) {
     try {
       read(opening.repeat(50_000 / opening.length));

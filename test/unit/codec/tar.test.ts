@@ -1,4 +1,4 @@
-// Tar archives: what is written is read again in pieces of any size, by us and by the system's tar.
+// Tests that written archives can be read in chunks of any size, and by the system's tar.
 import { execFileSync } from 'node:child_process';
 import { array, assert, integer, property, string, stringMatching, tuple } from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -17,7 +17,7 @@ function read(archive: Uint8Array, pieceBytes = archive.length || 1): { name: st
 
 const file = (name: string, text: string): TarFile => ({ name, content: Buffer.from(text, 'latin1'), mtime: 1e9 });
 
-test('what is written is read again, in pieces of any size', () => {
+test('an archive round-trips in chunks of any size', () => {
   const names = stringMatching(/^[a-z][a-z0-9./-]{0,40}$/);
   assert(
     property(array(tuple(names, string({ maxLength: 2000 }))), integer({ min: 1, max: 1500 }), (all, n) => {
@@ -30,18 +30,18 @@ test('what is written is read again, in pieces of any size', () => {
   );
 });
 
-test("the system's tar reads it", () => {
+test("the system's tar reads a written archive", () => {
   const archive = writeTar([file('a/b.txt', 'hello'), file('empty', '')]);
   expect(execFileSync('tar', ['-tf', '-'], { input: archive }).toString()).toBe('a/b.txt\nempty\n');
   expect(execFileSync('tar', ['-xOf', '-', 'a/b.txt'], { input: archive }).toString()).toBe('hello');
 });
 
-describe('refused', () => {
+describe('invalid input is rejected', () => {
   const archive = writeTar([file('a', 'x'.repeat(600))]);
   test.each([
-    ['a header cut short', archive.subarray(0, 100), 'unexpected EOF'],
-    ['content cut short', archive.subarray(0, 700), 'unexpected EOF'],
-    ['a wrong sum', Buffer.concat([Buffer.from('b'), archive.subarray(1)]), 'archive/tar: invalid tar header'],
+    ['a truncated header', archive.subarray(0, 100), 'unexpected EOF'],
+    ['truncated content', archive.subarray(0, 700), 'unexpected EOF'],
+    ['a wrong checksum', Buffer.concat([Buffer.from('b'), archive.subarray(1)]), 'archive/tar: invalid tar header'],
   ])('%s', (_, bytes, message) => {
     expect(() => read(bytes)).toThrow(new TarError(message));
   });
@@ -51,7 +51,7 @@ describe('refused', () => {
     expect(() => read(folder)).toThrow('is no regular file');
   });
 
-  test('a name that does not fit', () => {
+  test('a name longer than 100 bytes', () => {
     expect(() => writeTar([file('n'.repeat(101), '')])).toThrow(TarError);
   });
 });

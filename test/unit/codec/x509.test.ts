@@ -19,7 +19,7 @@ const rootPem = await makeCertificate({
 const root = new X509Certificate(rootPem);
 
 describe('a certificate', () => {
-  test('of an authority is read and verified by others', () => {
+  test('for a CA is parsed and verified by node:crypto', () => {
     expect(root.ca).toBe(true);
     expect(root.serialNumber).toBe('FF01');
     expect(root.toLegacyObject().subject.CN).toBe('authority, of <all>+"us"');
@@ -27,7 +27,7 @@ describe('a certificate', () => {
     expect(root.verify(authority.publicKey)).toBe(true);
   });
 
-  test('of a service chains to it', async () => {
+  test('for a service chains to the CA', async () => {
     const uri = 'spiffe://t.consul/ns/default/dc/dc1/svc/web';
     const pem = await makeCertificate({
       ...times,
@@ -54,8 +54,8 @@ describe('a certificate', () => {
 
   test.each([
     ['RSA', generateKeyPairSync('rsa', { modulusLength: 2048 })],
-    ['a long elliptic key', generateKeyPairSync('ec', { namedCurve: 'P-384' })],
-  ])('is signed by an authority with %s', async (_, { privateKey, publicKey }) => {
+    ['a P-384 key', generateKeyPairSync('ec', { namedCurve: 'P-384' })],
+  ])('is signed by a CA with %s', async (_, { privateKey, publicKey }) => {
     const own = { ...times, commonName: 'x', signingKey: privateKey };
     const issuer = await makeCertificate({ ...own, serial: 1n, publicKey, isAuthority: true });
     const pem = await makeCertificate({ ...own, issuer, serial: 2n, publicKey: leaf.publicKey, isAuthority: false });
@@ -63,7 +63,7 @@ describe('a certificate', () => {
     expect(new X509Certificate(pem).verify(publicKey)).toBe(true);
   });
 
-  test('is not signed by a key that cannot', async () => {
+  test('cannot be signed with an unsupported key', async () => {
     const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'secp224r1' });
     const parts = { ...times, serial: 1n, commonName: 'x', publicKey, isAuthority: true };
     await expect(makeCertificate({ ...parts, signingKey: privateKey })).rejects.toThrow(
@@ -79,18 +79,18 @@ describe('a certificate request', () => {
     `-----BEGIN CERTIFICATE REQUEST-----\n${Buffer.from(bytes).toString('base64')}\n-----END CERTIFICATE REQUEST-----\n`;
 
   test.each<[string, KeyObject]>([
-    ['an elliptic key', leaf.privateKey],
+    ['an elliptic curve key', leaf.privateKey],
     ['an RSA key', generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey],
-  ])('with %s is read as it was made', async (_, key) => {
+  ])('with %s round-trips', async (_, key) => {
     const read = await readCertificateRequest(await makeCertificateRequest(key, 'web', names));
     expect(read).toMatchObject({ uris: ['spiffe://x'], dnsNames: ['localhost'], ipAddresses: ['10.0.0.1', 'fe80::1'] });
     const publicDer = (one: KeyObject) => one.export({ type: 'spki', format: 'der' });
     expect(publicDer(read.publicKey)).toEqual(publicDer(createPublicKey(key)));
   });
 
-  test('with any byte of what is signed changed is refused', async () => {
+  test('is rejected if any signed byte is changed', async () => {
     const request = bytesOf(await makeCertificateRequest(leaf.privateKey, 'web', names));
-    // Behind the headers of the request and of what is signed; before algorithm and signature.
+    // The range starts after the two DER headers and ends before the algorithm and the signature.
     for (let i = 8; i < request.length - 90; i += 7) {
       const damaged = Uint8Array.from(request);
       damaged[i]! ^= 0x01;
@@ -98,11 +98,11 @@ describe('a certificate request', () => {
     }
   });
 
-  test.each([[''], ['30'], ['3082ffff'], ['308000'], ['3000']])('from the bytes %s is refused', async (hex) => {
+  test.each([[''], ['30'], ['3082ffff'], ['308000'], ['3000']])('with the bytes %s is rejected', async (hex) => {
     await expect(readCertificateRequest(pemOf(Buffer.from(hex, 'hex')))).rejects.toThrow('x509: malformed');
   });
 
-  test('that is none at all is told so', async () => {
+  test('without PEM data is rejected', async () => {
     await expect(readCertificateRequest('x')).rejects.toThrow('no PEM-encoded data found');
   });
 });

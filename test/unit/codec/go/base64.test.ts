@@ -1,10 +1,10 @@
-// Base64 as Go decodes it.
+// Tests that base64 is decoded as in Go.
 import { assert, nat, property, uint8Array } from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { decodeGoBase64 } from '../../../../src/codec/index.ts';
 
 describe('base64', () => {
-  test('of any bytes, with line feeds anywhere, gives the bytes back', () => {
+  test('round-trips any bytes, with line breaks at any position', () => {
     assert(
       property(uint8Array(), nat(), (bytes, cut) => {
         const text = Buffer.from(bytes).toString('base64');
@@ -14,7 +14,7 @@ describe('base64', () => {
     );
   });
 
-  // The places are those Go's encoding/base64 names.
+  // The offsets are those that Go's encoding/base64 reports.
   test.each([
     ['%', 0],
     ['YQ', 0],

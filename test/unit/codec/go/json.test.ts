@@ -2,11 +2,11 @@ import { assert as check, boolean, json, jsonValue, property } from 'fast-check'
 import { describe, expect, test } from 'vitest';
 import { encodeGoJson, type GoJsonError, parseGoJson, parseJsonFile } from '../../../../src/codec/index.ts';
 
-/** With ordinary prototypes, and bigint as the nearest number: what JSON.parse would have made of it. */
+/** Converts a value to what JSON.parse would return, with ordinary prototypes and numbers instead of bigints. */
 const plain = (value: unknown): unknown =>
   JSON.parse(JSON.stringify(value, (_, field: unknown) => (typeof field === 'bigint' ? Number(field) : field)));
 
-describe('reading', () => {
+describe('parsing a request', () => {
   test('agrees with JSON.parse on every JSON text', () => {
     check(
       property(json(), (text) => {
@@ -47,13 +47,13 @@ describe('reading', () => {
     expect(() => parseGoJson(text)).toThrow(expect.objectContaining({ name: 'GoJsonError', message }) as GoJsonError);
   });
 
-  test('a number of more digits than any field takes is read as the nearest one, in one pass', () => {
+  test('an extremely long integer is parsed as the nearest number', () => {
     expect(parseGoJson('18446744073709551616')).toBe(18_446_744_073_709_551_616n);
     expect(parseGoJson('9'.repeat(300))).toBe(Number('9'.repeat(300)));
     expect(parseGoJson(`-${'9'.repeat(400)}`)).toBe(-Infinity);
   });
 
-  test('an error knows its place', () => {
+  test('an error has its offset, line and column', () => {
     try {
       parseGoJson('{\n  "é": x\n}');
       expect.unreachable();
@@ -67,7 +67,7 @@ describe('reading', () => {
     expect(parseGoJson('1x')).toBe(1);
   });
 
-  test('of equal keys the last wins', () => {
+  test('the last duplicate key wins', () => {
     expect(plain(parseGoJson('{"a":1,"a":2}'))).toEqual({ a: 2 });
   });
 
@@ -98,8 +98,8 @@ describe('reading', () => {
   });
 });
 
-describe('reading a file', () => {
-  test('agrees with JSON.parse on every JSON text of distinct keys', () => {
+describe('parsing a file', () => {
+  test('agrees with JSON.parse on any JSON text without duplicate keys', () => {
     check(
       property(jsonValue(), (value) => {
         const text = JSON.stringify(value);
@@ -108,20 +108,20 @@ describe('reading a file', () => {
     );
   });
 
-  test('nothing may follow the value', () => {
+  test('text after the value is rejected', () => {
     expect(plain(parseJsonFile('{"a":1}\r\n\t '))).toEqual({ a: 1 });
     expect(() => parseJsonFile('{"a": 1},\n"b": 2}')).toThrow(
       expect.objectContaining({ message: "invalid character ',' after top-level value", line: 1, column: 9 }) as Error,
     );
   });
 
-  test('a key that stands twice loses no object and no list; of single values the last counts', () => {
+  test('a duplicate key merges objects and lists, and keeps the last scalar', () => {
     const text = '{"s": {"a": 1}, "s": {"a": 2}, "t": [1], "t": [2], "u": 1, "u": 2}';
     expect(plain(parseJsonFile(text))).toEqual({ s: [{ a: 1 }, { a: 2 }], t: [1, 2], u: 2 });
   });
 });
 
-describe('writing', () => {
+describe('encoding', () => {
   test.each<[unknown, string]>([
     ['<a>&\u2028\u2029', String.raw`"\u003ca\u003e\u0026\u2028\u2029"`],
     ['\b\f\n\r\t"\\\u0001', String.raw`"\u0008\u000c\n\r\t\"\\\u0001"`],
@@ -146,14 +146,14 @@ describe('writing', () => {
     expect(encodeGoJson(value)).toBe(text);
   });
 
-  test('pretty: four blanks a level, empty containers closed, a final line feed', () => {
+  test('pretty output has four-space indentation, compact empty containers and a final newline', () => {
     expect(encodeGoJson({ a: [1, { b: {} }], c: [] }, { pretty: true })).toBe(
       '{\n    "a": [\n        1,\n        {\n            "b": {}\n        }\n    ],\n    "c": []\n}\n',
     );
     expect(encodeGoJson(true, { pretty: true })).toBe('true\n');
   });
 
-  test('what was written reads back the same', () => {
+  test('encoded values round-trip', () => {
     check(
       property(jsonValue(), boolean(), (value, pretty) => {
         const text = encodeGoJson(value, { pretty });

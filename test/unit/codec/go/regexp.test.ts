@@ -59,15 +59,15 @@ describe('compileGoRegexp', () => {
     [String.raw`\8`, String.raw`invalid escape sequence: ${'`\\8`'}`],
     [String.raw`(a)\1`, String.raw`invalid escape sequence: ${'`\\1`'}`],
     ['a\\', 'trailing backslash at end of expression: ``'],
-  ])('%j is refused', (pattern, reason) => {
+  ])('%j is rejected', (pattern, reason) => {
     expect(() => compileGoRegexp(pattern)).toThrow(`error parsing regexp: ${reason}`);
   });
 
-  test('a pattern that stops a backtracking engine takes linear time', () => {
+  test('a pattern with catastrophic backtracking takes linear time', () => {
     expect(compileGoRegexp('^(a+)+$')(`${'a'.repeat(5000)}b`)).toBe(false);
   });
 
-  test('it agrees with the regular expressions of JavaScript on what both have', () => {
+  test('agrees with JavaScript regular expressions on their common syntax', () => {
     const pattern = fc.letrec<{ tree: string }>((tie) => ({
       tree: fc.oneof(
         { maxDepth: 4 },
@@ -85,7 +85,7 @@ describe('compileGoRegexp', () => {
     );
   });
 
-  test('any text is a pattern or a GoRegexpError', () => {
+  test('any input either compiles or throws a GoRegexpError', () => {
     const text = fc.string({
       unit: fc.constantFrom(...Array.from(String.raw`ab()[]{}?*+|\^$.-:,01QEpPxi`)),
       maxLength: 24,

@@ -1,5 +1,5 @@
-// What decoded values keep in memory: a server holds a hundred thousand records of them, and each collection of garbage
-// goes over all. Measured in bytes, far from either bound.
+// Tests the memory that decoded values retain. A server holds 100,000 records, and each garbage collection scans them
+// all. The thresholds are far from both the expected and the regressed size.
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
@@ -9,10 +9,10 @@ setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
 const count = 20_000;
 
-/** What else goes or comes between two looks at the heap tells in one measurement, not in most. */
+/** The median of several measurements ignores unrelated allocations during one of them. */
 const measurements = 5;
 
-/** Bytes that each of many equal values takes. */
+/** Returns the heap bytes per value when many equal values are decoded. */
 function bytesOf<T>(shape: Shape<T, T>, value: T): number {
   const bytes = encodeShape(shape, value);
   const measured = Array.from({ length: measurements }, () => {
@@ -26,10 +26,10 @@ function bytesOf<T>(shape: Shape<T, T>, value: T): number {
   return measured.toSorted((x, y) => x - y)[Math.floor(measurements / 2)]!;
 }
 
-test('a list of one item has no room for more', () => {
+test('a one-item list has no spare capacity', () => {
   expect(bytesOf(shapes.list(shapes.int), [1])).toBeLessThan(80);
 });
 
-test('a time to the millisecond is one text', () => {
+test('a time with millisecond precision is a flat string', () => {
   expect(bytesOf(shapes.time, '2026-11-20T09:54:30.581Z')).toBeLessThan(80);
 });

@@ -1,11 +1,11 @@
-// A few bytes must not become a gigabyte of records.
+// Tests the allocation budget, which keeps a small input from decoding to a gigabyte of records.
 import { describe, expect, test } from 'vitest';
 import { decodeShape, MsgpackError, shapes } from '../../../../src/codec/msgpack/index.ts';
 
 const { any, list, map, str, struct, wrapped } = shapes;
 const wide = struct(Object.fromEntries(Array.from({ length: 20 }, (_, at) => [`Field${at}`, str])));
 
-/** A list of so many times the same byte. */
+/** Encodes a list that repeats one byte `count` times. */
 function many(count: number, byte: number): Buffer {
   const bytes = Buffer.alloc(5 + count, byte);
   bytes[0] = 0xdd;
@@ -13,7 +13,7 @@ function many(count: number, byte: number): Buffer {
   return bytes;
 }
 
-/** So many bytes as a raw string. */
+/** Encodes the bytes as a raw string. */
 function raw(bytes: Uint8Array): Buffer {
   const head = Buffer.alloc(5);
   head[0] = 0xdb;
@@ -21,15 +21,15 @@ function raw(bytes: Uint8Array): Buffer {
   return Buffer.concat([head, bytes]);
 }
 
-describe('a million values in a megabyte are refused', () => {
+describe('a million values in a megabyte are rejected', () => {
   const million = 1_000_000;
   test.each([
     ['empty records', list(wide), many(million, 0x80)],
-    ['records of nil', list(wide), many(million, 0xc0)],
+    ['nil records', list(wide), many(million, 0xc0)],
     ['empty lists', list(list(str)), many(million, 0x90)],
     ['empty maps', list(map(str)), many(million, 0x80)],
     ['empty lists without a schema', any, many(million, 0x90)],
-    ['empty maps in what is wrapped', wrapped(list(map(str))), raw(many(million, 0x80))],
+    ['empty maps in a wrapped value', wrapped(list(map(str))), raw(many(million, 0x80))],
     [
       'records in many wrapped lists',
       list(wrapped(list(wide))),
@@ -41,7 +41,7 @@ describe('a million values in a megabyte are refused', () => {
   });
 });
 
-test('short messages may be sparse, long ones full', () => {
+test('a short message may have sparse records, and a long one may have a million strings', () => {
   expect(decodeShape(list(wide), many(40_000, 0x80))).toHaveLength(40_000);
   expect(decodeShape(list(str), many(1_000_000, 0xa0))).toHaveLength(1_000_000);
 });

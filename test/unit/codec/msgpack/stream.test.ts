@@ -23,17 +23,17 @@ const recorded: readonly (readonly [string, Buffer])[] = readdirSync(folder).fla
   );
 });
 
-describe('messages of real peers', () => {
-  test('are there', () => expect(recorded.length).toBeGreaterThan(400));
+describe('messages recorded from Consul', () => {
+  test('exist in the fixtures', () => expect(recorded.length).toBeGreaterThan(400));
 
-  test('come back byte for byte through values without a schema', () => {
+  test('round-trip byte for byte as schemaless values', () => {
     const other = recorded.filter(([, bytes]) => !bytes.equals(encodeMsgpack(decodeMsgpack(bytes))));
-    // The weights of a splitter are short floats, which only their shape knows.
+    // Splitter weights are float32 values, which a schemaless round trip widens to float64.
     expect(other.every(([, bytes]) => bytes.includes(0xca))).toBe(true);
     expect(other.length).toBeLessThan(10);
   });
 
-  test('are read over exactly', () => {
+  test('are skipped to exactly their end', () => {
     for (const [name, bytes] of recorded) {
       const reader = new MsgpackReader(bytes);
       reader.skip();
@@ -41,7 +41,7 @@ describe('messages of real peers', () => {
     }
   });
 
-  test('cut anywhere are known to be incomplete', () => {
+  test('are detected as incomplete when truncated at any offset', () => {
     for (const [, bytes] of recorded.slice(0, 50)) {
       for (let length = 0; length < bytes.length; length++) {
         expect(() => new MsgpackReader(bytes.subarray(0, length)).skip()).toThrow(MsgpackTruncated);
@@ -51,7 +51,7 @@ describe('messages of real peers', () => {
 });
 
 describe('a stream', () => {
-  test('gives each value once it is whole, however the bytes come', () => {
+  test('returns each complete value once, regardless of chunk boundaries', () => {
     const values = recorded.slice(0, 60).map(([, bytes]) => bytes);
     const all = Buffer.concat(values);
     fc.assert(
@@ -64,7 +64,7 @@ describe('a stream', () => {
           at += size;
           for (let value = stream.next(); value !== undefined; value = stream.next()) seen.push(value);
         }
-        // Compared at the end: what was handed out stays as it is.
+        // The values are compared at the end, to check that returned views are never overwritten.
         expect(seen.map((value) => Buffer.from(value))).toEqual(values);
         expect(stream.bufferedBytes).toBe(0);
       }),
@@ -73,7 +73,7 @@ describe('a stream', () => {
   });
 
   test.each([16_000, 65_536, 1_500_000, 9_000_000])(
-    'gives long values whole and in parts, however large the pieces are: %d bytes',
+    'returns long values whole or as chunks when the input arrives in chunks of %d bytes',
     (size) => {
       const long = Buffer.from(encodeMsgpack(Array.from({ length: 600 }, (_, at) => `${at}`.repeat(2000))));
       const all = Buffer.concat([long, long]);
@@ -97,7 +97,7 @@ describe('a stream', () => {
     },
   );
 
-  test('leaves what has come of a long value where it is', () => {
+  test('does not copy a long value into one growing buffer', () => {
     const stream = new MsgpackStream(10_000_000);
     stream.push(Buffer.from(encodeMsgpack(Array.from({ length: 600 }, () => 'x'.repeat(9000)))));
     expect(stream.nextInParts()).toHaveLength(1);
@@ -111,7 +111,7 @@ describe('a stream', () => {
     expect(Math.max(...parts.map((part) => part.buffer.byteLength))).toBeLessThan(1_200_000);
   });
 
-  test('gives the rest to who reads on in another form', () => {
+  test('returns the remaining bytes for a caller that switches to another format', () => {
     const stream = new MsgpackStream(100);
     stream.push(Buffer.from('81a16101', 'hex'));
     stream.push(Buffer.from('1f8b', 'hex'));
@@ -121,7 +121,7 @@ describe('a stream', () => {
   });
 
   test.each(['db00000100', 'dd00000100', 'df00000100', 'dc0100', `a161${'91'.repeat(101)}`])(
-    'refuses what would be longer than allowed before it has come: %s',
+    'rejects an oversized value before all of it has arrived: %s',
     (hex) => {
       const stream = new MsgpackStream(100);
       stream.push(Buffer.from(hex, 'hex'));
@@ -134,7 +134,7 @@ describe('a stream', () => {
 
 const runs = Number(process.env['PORTOLAN_FUZZ'] ?? 2000);
 
-describe('whatever comes', () => {
+describe('arbitrary input', () => {
   const bytes = fc.oneof(
     fc.uint8Array({ maxLength: 80 }),
     fc
@@ -146,7 +146,7 @@ describe('whatever comes', () => {
       }),
   );
 
-  test('is read or refused, and the three ways to read agree on where it ends', () => {
+  test('is decoded or rejected, and the reader, the stream and the decoder agree on where it ends', () => {
     fc.assert(
       fc.property(bytes, (input) => {
         let end: number | undefined;
@@ -172,14 +172,14 @@ describe('whatever comes', () => {
         } catch (error) {
           expect(error).toBeInstanceOf(MsgpackError);
         }
-        // Keys that are no text, and deep nesting, can be passed over but not read.
+        // Non-string keys and deep nesting can be skipped but not decoded.
         if (read !== undefined) expect(end).toBeDefined();
       }),
       { numRuns: runs },
     );
   });
 
-  test('any value comes back', () => {
+  test('any value round-trips', () => {
     const { value } = fc.letrec<{ value: MsgpackValue }>((tie) => ({
       value: fc.oneof(
         { maxDepth: 4 },

@@ -24,7 +24,7 @@ describe('parseHcl', () => {
     ['a = <<EOF\n one\n  two\nEOF\nb = 1', { a: ' one\n  two\n', b: 1 }],
     ['a = <<-EOF\n    one\n      two\n    EOF\n', { a: 'one\n  two\n' }],
     ['a = <<EOF\nEOF', { a: '' }],
-    // The closing mark's indentation stays behind the text, or is taken away from all lines or none.
+    // The closing marker's indentation is appended to the text or, with `<<-`, stripped from all lines or none.
     ['a = <<EOF\none\n  EOF\n', { a: 'one\n  ' }],
     ['a = <<-EOF\n    one\n    two\n  EOF\n', { a: '  one\n  two\n' }],
     ['a = <<-EOF\n    one\n\n    two\n  EOF\n', { a: '    one\n\n    two\n' }],
@@ -64,12 +64,12 @@ describe('parseHcl', () => {
     expect(() => parseHcl(text)).toThrow(new HclError(message.replace(/^At \d+:\d+: /, ''), ...place(message)));
   });
 
-  test('JSON is read as HCL 1 reads it: repeated keys are joined, a comma may stand behind the last element', () => {
+  test('JSON is parsed as in HCL 1, with duplicate keys merged and trailing commas allowed', () => {
     const text = '{"a": ["x",], "b": {"c": 1}, "a": ["y"], "b": {"d": 2},}';
     expect(JSON.parse(JSON.stringify(parseHclOrJson(text)))).toEqual({ a: ['x', 'y'], b: [{ c: 1 }, { d: 2 }] });
   });
 
-  test('every value keeps its place, also behind line ends of Windows and in joined lists', () => {
+  test('every value has a position, including after CRLF and in merged lists', () => {
     const places = new TextPlaces();
     const object = parseHcl('a = 1\r\nt = ["x"]\r\n  t = [\r\n "yy"]\r\na = 02', places);
     expect(places.of(object, 'a')).toEqual({ line: 5, column: 5 });
@@ -79,7 +79,7 @@ describe('parseHcl', () => {
     expect(places.repeated).toEqual([{ key: 'a', first: { line: 1, column: 5 }, last: { line: 5, column: 5 } }]);
   });
 
-  test('each of many keys keeps its place, the last one of those that stand twice', () => {
+  test('each key of a large object has a position, and a duplicate key has its last one', () => {
     const places = new TextPlaces();
     const lines = Array.from({ length: 100 }, (_, i) => `k${i} = ${i}`);
     const object = parseHcl([...lines, 'k7 = 8', ...lines.map((line) => `x${line}`)].join('\n'), places);
@@ -88,7 +88,7 @@ describe('parseHcl', () => {
     expect(places.of(object, 'k100')).toBeUndefined();
   });
 
-  test('a key named like a property of objects is a key', () => {
+  test('__proto__ and constructor are ordinary keys', () => {
     expect(Object.keys(parseHcl('__proto__ = 1\nconstructor { a = 1 }'))).toEqual(['__proto__', 'constructor']);
   });
 
@@ -99,7 +99,7 @@ describe('parseHcl', () => {
     },
   );
 
-  test('any text is HCL or an HclError', () => {
+  test('any input either parses or throws an HclError', () => {
     const piece = fc.constantFrom(
       ...'a b = { } [ ] , . + - "x" " 1 0x 1.5 true <<E <<-E E # // /* */ \\ ${'.split(' '),
       ' ',
@@ -118,7 +118,7 @@ describe('parseHcl', () => {
     );
   });
 
-  test('what is written as HCL is read again', () => {
+  test('generated HCL round-trips', () => {
     const scalar = fc.oneof(fc.string(), fc.boolean(), fc.integer());
     const value = fc.oneof(scalar, fc.array(scalar));
     const document = fc.dictionary(fc.string({ unit: fc.constantFrom('a', 'b', '_'), minLength: 1 }), value);

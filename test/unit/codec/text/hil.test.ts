@@ -43,7 +43,7 @@ describe('compileHil', () => {
     expect(() => compileHil(text)(scope)).toThrow(new HilError(message));
   });
 
-  test('text without an interpolation stays as it is', () => {
+  test('text without an interpolation is unchanged', () => {
     fc.assert(
       fc.property(fc.string(), (text) => {
         fc.pre(!text.includes('${'));
@@ -52,7 +52,7 @@ describe('compileHil', () => {
     );
   });
 
-  test('escaped marks come back as they are', () => {
+  test('an escaped interpolation marker is rendered literally', () => {
     fc.assert(
       fc.property(fc.string(), (text) => {
         const marked = text.split('$').join('${');
@@ -61,7 +61,7 @@ describe('compileHil', () => {
     );
   });
 
-  test('any text is rendered or refused', () => {
+  test('any input either renders or throws a HilError', () => {
     fc.assert(
       fc.property(fc.string({ unit: fc.constantFrom('$', '{', '}', '"', 'n', '(', ')', '1', '+', ' ') }), (text) => {
         try {
