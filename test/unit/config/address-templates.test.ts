@@ -85,14 +85,14 @@ describe('expandTemplate', () => {
     ['{{ GetPrivateIP | limit 1 }}', 'limit needs a list of addresses'],
     ['{{ GetInterfaceIP }}', 'wrong number of args for GetInterfaceIP'],
     ['{{ GetAllInterfaces | sort "constructor" }}', 'unknown sort key'],
-  ])('%s is refused', (template, reason) => {
+  ])('%s is rejected', (template, reason) => {
     expect(() => expandTemplate(template, host)).toThrow(TemplateError);
     expect(() => expandTemplate(template, host)).toThrow(reason);
   });
 });
 
 test.each(['0.0.0.0', '255.1.2.3', '::', '::1', '2001:db8::1', '1::2:0:0:3', 'fe80::1:0', '1:2:3:4:5:6:7:8'])(
-  '%s is read and written as it is',
+  'the IP address %s round-trips',
   (text) => {
     expect(formatIp(parseIp(text)!)).toBe(text);
   },

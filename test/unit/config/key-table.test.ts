@@ -1,5 +1,5 @@
-// Whoever sets a key sees something come of it: for every key of the table, a value other than the default changes what
-// the agent reads, or it is named in a warning or refused. Nothing is passed over in silence.
+// Tests that no key is silently ignored. For every key in the schema, a non-default value must change a config field
+// that the agent reads, cause a warning, or be rejected.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { expect, test } from 'vitest';
@@ -8,7 +8,7 @@ import { agentKeys } from '../../../src/config/schema/keys.ts';
 import type { Schema, Spec } from '../../../src/config/schema/schema.ts';
 
 const src = resolve(import.meta.dirname, '../../../src');
-/** Every word of the sources that do not only make the configuration. */
+/** Every identifier in the sources outside src/config. */
 const words = new Set(
   readdirSync(src, { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.ts') && !file.startsWith('config/'))
@@ -20,7 +20,7 @@ const words = new Set(
     ),
 );
 
-/** Values to try, most settings take one of the first. */
+/** Candidate values. Most settings accept one of the first few. */
 const texts = [
   '7s',
   '8s',
@@ -57,7 +57,7 @@ const samples: Readonly<Record<string, readonly unknown[]>> = {
   freeforms: [[{ zz: 'zz' }]],
 };
 
-/** What has to stand beside the key in question, one way or the other. */
+/** Two alternative sets of sibling settings that a key may need to be valid. */
 const contexts: readonly Readonly<Record<string, object>>[] = [
   {
     service: { name: 'zs', port: 9 },
@@ -76,7 +76,7 @@ const contexts: readonly Readonly<Record<string, object>>[] = [
 interface Leaf {
   readonly path: string;
   readonly spec: string;
-  /** Settings that hold `value` at this key; without one, what has to stand around it. */
+  /** Returns settings with `value` at this key or, without a value, only the required surrounding settings. */
   readonly settings: (value?: unknown) => object;
 }
 
@@ -111,10 +111,10 @@ function load(settings: object, server: boolean): LoadedConfig {
   return loadConfig({ flags: {}, files: [{ path: 'c.json', text, format: 'json' }], host });
 }
 
-/** The last name on the way to a value; numbers and our own names are no settings. */
+/** Returns the last field name in a path, ignoring list indexes and the test's placeholder keys. */
 const nameOf = (path: string): string => path.split('.').findLast((part) => !/^(?:\d+|zz|)$/.test(part)) ?? '';
 
-/** A warning names the key itself or a block that it stands in. */
+/** Returns whether a warning names the key or a block that contains it. */
 function isNamed(path: string, warnings: readonly string[]): boolean {
   const named = warnings.flatMap((text) => /^(?:no effect in this version: |.*")([\w.]+)/.exec(text)?.[1] ?? []);
   return named.some((key) => path === key || path.startsWith(`${key}.`));
@@ -128,16 +128,16 @@ function isHeard({ path, settings }: Leaf, value: unknown, server: boolean): boo
     return flat(config).some(([key, text]) => before.get(key) !== text && words.has(nameOf(key)));
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
-    // A refusal has a word of the key in it.
+    // A rejection counts if its message contains a word of the key.
     const words = path.split('.').at(-1)!.split('_');
     return words.some((word) => error.message.toLowerCase().includes(word));
   }
 }
 
-/** What these switch off is never done. */
+/** The agent never does what these keys disable. */
 const fulfilled = new Set(['disable_update_check', 'disable_anonymous_signature']);
 
-test('every setting acts, or is named', () => {
+test('every setting has an effect, causes a warning or is rejected', () => {
   const [first = [], second = []] = contexts.map((around) => leavesOf(agentKeys, around));
   const silent = first.filter(
     (leaf, i) =>

@@ -59,22 +59,22 @@ test.each<[string, ConfigFormat, string]>([
       )
       .join('')}`,
   ],
-  ['a list of HCL', 'hcl', `services = ${JSON.stringify(manyServices).replaceAll(/"(\w+)":/g, '$1 = ')}`],
+  ['an HCL list', 'hcl', `services = ${JSON.stringify(manyServices).replaceAll(/"(\w+)":/g, '$1 = ')}`],
 ])(
-  'thousands of services are read in turns with everything else, and as well as at once: %s',
+  'thousands of services are loaded in time slices with the same result as synchronously: %s',
   async (_, format, text) => {
     const input = { flags: { dev: true }, files: [{ path: 'c', text, format }], host };
-    // Whatever is done to all of them in one piece is one look at the clock.
+    // The clock advances per reading, so a phase that does not yield counts as only one step.
     const clock = new BusyClock(pieceMsMax / 100);
     const { config } = await inTurns(clock, loadingConfig(input));
-    // They are parsed, decoded, made into definitions, checked, and compared with each other, and so are their checks.
+    // Services are parsed, decoded, converted, validated and checked for duplicates, and so are their checks.
     expect(clock.turns).toBeGreaterThan((6 * manyServices.length) / 100 - 5);
     expect(config).toEqual(loadConfig(input).config);
     expect(config.services).toHaveLength(manyServices.length);
   },
 );
 
-describe('errors, in the words of the peer', () => {
+describe("errors use Consul's wording", () => {
   test.each<[string, readonly string[], Files, string]>([
     ['data_dir', [], {}, 'data_dir cannot be empty'],
     ['datacenter', ['-dev', '-datacenter='], {}, 'datacenter cannot be empty'],
@@ -146,7 +146,7 @@ describe('errors, in the words of the peer', () => {
       'alt_domain cannot start with {service,connect,node,query,addr,dc1}',
     ],
     [
-      'datacenters through gateways',
+      'federation through mesh gateways',
       ['-server', '-data-dir=/tmp', '-hcl=connect { enable_mesh_gateway_wan_federation = true }'],
       {},
       'connect.enable_mesh_gateway_wan_federation: servers reach those of other datacenters directly here, not through',
@@ -166,7 +166,7 @@ describe('errors, in the words of the peer', () => {
       'failed to parse c.json: 1 error occurred:\n\t* invalid config key frob\n\n',
     ],
     [
-      'unknown keys, near ones',
+      'unknown keys with suggestions',
       ['-dev'],
       { 'c.json': '{"log_levl": "x",\n "ports": {"htp": 1}}' },
       'failed to parse c.json: 2 errors occurred:\n\t* invalid config key log_levl\n\t  line 1: did you mean log_level?\n' +
@@ -210,19 +210,19 @@ describe('errors, in the words of the peer', () => {
       ['node_name = "a\nserver = true', '1:13: literal not terminated: a closing " is missing'],
       ['ports {\n}\n}', '3:1: unexpected token: RBRACE: there is a } too many'],
     ].map(([text, said]): [string, string[], Record<string, string>, string] => [
-      `HCL as others write it: ${text}`,
+      `a common HCL mistake: ${text}`,
       ['-dev'],
       { 'c.hcl': text! },
       `failed to parse c.hcl: At ${said}`,
     ]),
     [
-      'HCL in a file of JSON',
+      'HCL in a JSON file',
       ['-dev'],
       { 'c.json': 'datacenter = "dc1"' },
       "failed to parse c.json: invalid character 'd' looking for beginning of value (line 1, column 1). This looks like HCL: name the file .hcl",
     ],
     [
-      'a word of the registrator',
+      'an invalid registrator value',
       ['-dev'],
       { 'c.hcl': 'registrator {\n  deregister = "sometimes"\n}' },
       'registrator.deregister cannot be "sometimes". Use one of always, on-success, never\n  c.hcl, line 2, column 16',
@@ -265,7 +265,12 @@ describe('errors, in the words of the peer', () => {
       { 'a.hcl': 'check { name = "service:x" ttl = "1s" } service { name = "x" check { ttl = "1s" } }' },
       'check id "service:x" is defined more than once. Give each check of that name its own "id"',
     ],
-    ['gone keys', ['-dev'], { 'c.json': '{"check": {"name": "a", "script": "x"}}' }, 'invalid config key check.script'],
+    [
+      'removed keys',
+      ['-dev'],
+      { 'c.json': '{"check": {"name": "a", "script": "x"}}' },
+      'invalid config key check.script',
+    ],
     ['registrator', ['-dev'], { 'c.hcl': 'registrator { naming = "x" }' }, 'registrator.naming cannot be "x"'],
     ['watch', ['-dev'], { 'c.json': '{"watches": [{"type": "x", "args": ["y"]}]}' }, 'unsupported watch type: x'],
   ])('%s: %j %j', (_name, argv, files, message) => {
@@ -279,13 +284,13 @@ describe('errors, in the words of the peer', () => {
     }
   });
 
-  test('YAML errors name the place', () => {
+  test('YAML errors include the position', () => {
     expect(() => dev({ 'c.yaml': 'ports:\n  http: [1' })).toThrow(
       /^failed to parse c\.yaml: .*\(line 2, column \d+\)$/s,
     );
   });
 
-  test('a YAML file that explodes is refused', () => {
+  test('a YAML alias bomb is rejected', () => {
     const bomb = [
       'a: &a [x, x, x, x, x, x, x, x, x, x]',
       ...Array.from('bcdef', (c, i) => `${c}: &${c} [${`*${'abcdef'[i]},`.repeat(9)}]`),
@@ -299,13 +304,13 @@ describe('errors, in the words of the peer', () => {
     );
   });
 
-  test('connections must fit the open files', () => {
+  test('the connection limit must fit within the open file limit', () => {
     expect(() => load(['-dev'], {}, { fileDescriptorMax: 100 })).toThrow(
       'system allows a max of 100 file descriptors, but limits.http_max_conns_per_client: 200 needs at least 220',
     );
   });
 
-  test('an unknown log level is told apart from the rest', () => {
+  test('an unknown log level is detected', () => {
     expect(logLevelProblem('frob')).toBe(
       'Invalid log level: frob. Valid log levels are: [TRACE DEBUG INFO WARN ERR ERROR]',
     );
@@ -314,7 +319,7 @@ describe('errors, in the words of the peer', () => {
 });
 
 describe('merging', () => {
-  test('flags, files and fragments in the order of the peer', () => {
+  test("flags, files and fragments are merged in Consul's order", () => {
     const config = dev(
       {
         'a.hcl': 'retry_join = ["file-a"] log_level = "WARN" node_meta { a = "1" b = "1" } ports { dns = 1 http = 2 }',
@@ -344,16 +349,16 @@ describe('merging', () => {
     expect(config.dns.nodeTtlMs).toBe(1000);
   });
 
-  test("a file's single service follows its list", () => {
+  test("a file's `service` is appended after its `services`", () => {
     const config = dev({ 'a.json': '{"service": {"name": "c"}, "services": [{"name": "a"}, {"name": "b"}]}' });
     expect(config.services.map((service) => service.name)).toEqual(['a', 'b', 'c']);
   });
 
-  test('recursors are not repeated', () => {
+  test('duplicate recursors are removed', () => {
     expect(devJson({ recursors: ['1.1.1.1', '2.2.2.2', '1.1.1.1'] }).dns.recursors).toEqual(['1.1.1.1', '2.2.2.2']);
   });
 
-  test('the three formats say the same', () => {
+  test('JSON, HCL and YAML produce the same config', () => {
     const json =
       '{"ports": {"http": 1}, "services": [{"name": "web", "tags": ["a"], "check": {"tcp": "x:1", "interval": "1s"}}]}';
     const hcl = 'ports { http = 1 } services { name = "web" tags = ["a"] check { tcp = "x:1" interval = "1s" } }';
@@ -365,7 +370,7 @@ describe('merging', () => {
     expect(dev({ 'c.yml': yaml })).toEqual(dev({ 'c.json': json }));
   });
 
-  test('keys match in any case, and checks have five other spellings', () => {
+  test('keys are case-insensitive, and check keys have five aliases', () => {
     const config = devJson({
       LOG_LEVEL: 'WARN',
       check: {
@@ -385,7 +390,7 @@ describe('merging', () => {
     expect(() => devJson({ service: { name: 'x', EnableTagOverride: true } })).toThrow('EnableTagOverride');
   });
 
-  test('a list of one stands for its element; null for nothing; fractions are cut', () => {
+  test('a one-element list is unwrapped, null is ignored, and fractions are truncated', () => {
     const config = devJson({ log_level: ['WARN'], ports: [{ http: 80.9 }], node_name: null });
     expect(config).toMatchObject({ nodeName: 'box', log: { level: 'WARN' }, ports: { http: 80 } });
   });
@@ -413,8 +418,8 @@ describe('merging', () => {
   });
 });
 
-describe('what comes out', () => {
-  test('a client with nothing but a data directory', () => {
+describe('the resulting config', () => {
+  test('a client with only a data directory gets the defaults', () => {
     const { config, warnings } = load(['-data-dir=/d']);
     expect(warnings).toEqual([]);
     expect(config).toMatchObject({
@@ -436,7 +441,7 @@ describe('what comes out', () => {
     });
   });
 
-  test('-dev is one server that elects itself', () => {
+  test('-dev configures a single server with short election timeouts', () => {
     expect(dev()).toMatchObject({
       devMode: true,
       dataDir: null,
@@ -453,19 +458,19 @@ describe('what comes out', () => {
     });
   });
 
-  test('templates give addresses', () => {
+  test('address templates are expanded', () => {
     const config = dev({}, '-bind={{ GetPrivateIP }}', '-retry-join={{ GetInterfaceIP "eth0" }}', '-retry-join=a b=c');
     expect(config.addresses.bind).toBe('10.0.0.5');
     expect(config.join.retry).toEqual(['10.0.0.5', 'a b=c']);
   });
 
-  test('an advertise template that fails or gives nothing leaves the choice to the bind address', () => {
+  test('an advertise template that fails or is empty falls back to the bind address', () => {
     const { config, warnings } = load(['-dev', '-advertise={{ Frob }}', '-advertise-wan={{ GetPublicIP }}']);
     expect(config.addresses).toMatchObject({ advertise: null, advertiseWan: null });
     expect(warnings).toEqual([expect.stringContaining('advertise_addr is ignored: error parsing "{{ Frob }}"')]);
   });
 
-  test('a service with all its parts', () => {
+  test('a service definition is converted with all its fields', () => {
     const config = dev({
       'c.hcl': `service {
         name = "web" id = "web-1" kind = "frob" tags = [] port = 80 meta { a = "b" } token = "t"
@@ -511,7 +516,7 @@ describe('what comes out', () => {
     ]);
   });
 
-  test('watches, all three handlers', () => {
+  test('watches support all three handler types', () => {
     const { watches } = devJson({
       watches: [
         { type: 'key', key: 'a', args: ['x'] },
@@ -527,7 +532,7 @@ describe('what comes out', () => {
     expect(watches[1]).toMatchObject({ tags: ['a', 'b'], passingOnly: true });
   });
 
-  test('the old ACL keys find their new homes, which win', () => {
+  test('legacy ACL keys map into the acl block, whose own values take precedence', () => {
     const { config, warnings } = load(['-dev'], {
       'c.hcl':
         'acl_datacenter = "DC2" acl_token = "old" acl_default_policy = "deny" acl { tokens { agent = "new" } } acl_agent_token = "old"',
@@ -555,13 +560,13 @@ describe('what comes out', () => {
     expect(() => load(['-dev', '-segment=a'])).toThrow('"segment" is a Consul Enterprise configuration');
   });
 
-  test('the web interface needs no folder of its own', () => {
+  test('the web UI can be enabled without ui_dir', () => {
     const { config, warnings } = load(['-dev'], { 'c.hcl': 'ui = true' });
     expect(config.ui).toMatchObject({ enabled: true, dir: '' });
     expect(warnings).toEqual([]);
   });
 
-  test('risky settings are warned about', () => {
+  test('risky settings cause warnings', () => {
     const { warnings } = load(['-dev', '-bootstrap', '-node=a b', '-enable-script-checks']);
     expect(warnings.map((text) => text.slice(0, 30))).toEqual([
       'Node name "a b" will not be di',
@@ -573,11 +578,11 @@ describe('what comes out', () => {
     ]);
   });
 
-  test.each(['foo.example.com', 'under_score'])('a node that DNS finds is not warned about: %s', (node) => {
+  test.each(['foo.example.com', 'under_score'])('a node name that is valid in DNS causes no warning: %s', (node) => {
     expect(load(['-dev', `-node=${node}`]).warnings).toEqual([]);
   });
 
-  test('nothing in it can be changed', () => {
+  test('the config is deeply frozen', () => {
     const config = devJson({ services: [{ name: 'a', tags: ['x'] }] });
     expect(Object.isFrozen(config.services[0]?.tags)).toBe(true);
     expect(Object.isFrozen(config.dns.soa)).toBe(true);
@@ -586,7 +591,7 @@ describe('what comes out', () => {
   const known = { nodeId: 'i', advertise: '10.0.0.5', advertiseWan: '192.0.2.1', tagged: { lan: '10.0.0.5' } };
   const viewOf = (config: Config) => atOnce(debuggingConfig(config, known));
 
-  test('the view for other eyes has what tools read, under the names that they know', () => {
+  test("the debug config uses Consul's field names", () => {
     const view = viewOf(dev({ 'c.hcl': 'ports { https = 8501 } enable_debug = true' }));
     expect(view).toMatchObject({
       ACLsEnabled: false,
@@ -604,7 +609,7 @@ describe('what comes out', () => {
     });
   });
 
-  test('the view for other eyes is made in turns with everything else', async () => {
+  test('the debug config is built in time slices', async () => {
     const services = Array.from({ length: 3_000 }, (_, at) => ({ id: `s${at}`, name: 's', port: at }));
     const clock = new BusyClock();
     const view = await inTurns(clock, debuggingConfig(devJson({ services }), known));
@@ -612,7 +617,7 @@ describe('what comes out', () => {
     expect(view['Services']).toHaveLength(services.length);
   });
 
-  test('the view for other eyes holds no secret', () => {
+  test('the debug config contains no secrets', () => {
     const config = dev(
       {
         'c.hcl':

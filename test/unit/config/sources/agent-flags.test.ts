@@ -26,7 +26,7 @@ describe('settingsOfFlags', () => {
     },
   );
 
-  test('lists lie under the files, but for the addresses that may write', () => {
+  test('list flags are merged before the files, except -allow-write-http-from', () => {
     expect(settingsOfFlags({ 'retry-join': ['a'], 'allow-write-http-from': ['b'], node: 'n' })).toEqual({
       lists: { retry_join: ['a'] },
       scalars: { http_config: { allow_write_http_from: ['b'] }, node_name: 'n' },

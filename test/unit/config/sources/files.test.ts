@@ -1,5 +1,5 @@
-// Configuration files as people write and save them: the same settings as from a clean file, or a message that names the
-// place, the cause and what to write.
+// Tests hand-written configuration files. Each must give the same settings as a clean file, or an error with the
+// position, the cause and the fix.
 import { describe, expect, test } from 'vitest';
 import { type Config, configFormatOf, loadConfig } from '../../../../src/config/index.ts';
 
@@ -16,10 +16,10 @@ function problemOf(path: string, text: string): string {
   } catch (error) {
     return (error as Error).message;
   }
-  return expect.unreachable('the file was taken');
+  return expect.unreachable('the file was accepted');
 }
 
-describe('every block counts, however often it stands', () => {
+describe('repeated blocks are merged', () => {
   test.each([
     ['a.hcl', 'service { name = "a" }\nservice { name = "b" }\nservices = [{ name = "c" }]\nservices { name = "d" }'],
     [
@@ -37,7 +37,7 @@ describe('every block counts, however often it stands', () => {
     expect(config.services[0]?.checks?.map(({ ttlMs }) => ttlMs)).toEqual([1000, 2000]);
   });
 
-  test('lists that are assigned twice, and blocks that are written in parts', () => {
+  test('lists that are assigned twice, and blocks that are split in two', () => {
     const config = read(
       'a.hcl',
       'retry_join = ["x"]\nretry_join = ["y"]\nports { http = 1 }\nports { dns = 2 }\nacl { tokens { agent = "t" } }\n' +
@@ -64,23 +64,23 @@ describe('every block counts, however often it stands', () => {
     ]);
   });
 
-  test('of a single value that stands twice the last one counts, and a warning says so', () => {
+  test('a duplicate scalar uses the last value and causes a warning', () => {
     const { config, warnings } = load({ 'a.json': '{"log_level": "WARN",\n "log_level": "ERR"}' });
     expect(config.log.level).toBe('ERR');
     expect(warnings).toContain('a.json: log_level is set in line 1 and again in line 2: the last one counts');
   });
 });
 
-test('an empty file is named, since it is seldom meant', () => {
+test('an empty file causes a warning', () => {
   expect(load({ 'a.json': '\n' }).warnings).toEqual(['a.json is empty']);
 });
 
-describe('a long list in YAML, which is read while the text goes on,', () => {
+describe('a long YAML list, which is composed incrementally,', () => {
   const numbers = Array.from({ length: 300 }, (_, i) => i);
   const list = (change: Readonly<Record<number, string>>, letter = 's'): string =>
     `services:\n${numbers.map((i) => `  # number ${i}\n  - name: ${letter}${i}\n    ${change[i] ?? `port: ${i}`}\n`).join('')}`;
 
-  test('is whole, with what stands around it and what one element takes from another', () => {
+  test('keeps all elements, the surrounding keys and aliases between elements', () => {
     const first = list({ 2: 'meta: &two {a: b}', 250: 'meta: *two', 251: 'meta: *all' });
     const config = read('a.yaml', `node_meta: &all {team: web}\n${first}ui: true\n---\n${list({}, 't')}`);
     expect(names(config)).toEqual(['s', 't'].flatMap((letter) => numbers.map((i) => `${letter}${i}`)));
@@ -96,13 +96,13 @@ describe('a long list in YAML, which is read while the text goes on,', () => {
     ['port: 1\n    port: 2', 'Map keys must be unique (line 332, column 5)'],
     ['prot: 1', 'invalid config key services[109].prot'],
     ['port: 1\n   id: x', '(line 332, column'],
-  ])('has its errors where they are: %s', (entry, place) => {
+  ])('reports errors at the correct position: %s', (entry, place) => {
     expect(problemOf('a.yaml', list({ 109: entry }))).toContain(place);
   });
 });
 
-describe('YAML as people write it', () => {
-  test('a text is what is written, though YAML takes it for a number, a truth or a date', () => {
+describe('hand-written YAML', () => {
+  test('a string setting keeps its source text even if it looks like a number, boolean or date', () => {
     const config = read(
       'a.yaml',
       'service:\n  name: web\n  tags: [1.20, 007, true, 2026-01-02, 0x1F]\n  meta: {version: 1.10, 20: yes, build: 42}\n',
@@ -113,7 +113,7 @@ describe('YAML as people write it', () => {
     });
   });
 
-  test('yes and no are truths where one is wanted', () => {
+  test('yes, no and on are accepted for boolean settings', () => {
     expect(read('a.yaml', 'log_json: yes\ndisable_coordinates: On\ntranslate_wan_addrs: no')).toMatchObject({
       log: { json: true },
       disableCoordinates: true,
@@ -121,7 +121,7 @@ describe('YAML as people write it', () => {
     });
   });
 
-  test('merge keys fill in what a map does not say itself', () => {
+  test('merge keys supply the keys that a map does not set', () => {
     const text =
       'services:\n  - &web {name: web, id: web-1, port: 80, tags: [a]}\n  - {port: 81, <<: *web, id: web-2}\n' +
       '  - {<<: [{id: web-3}, *web]}\n';
@@ -132,7 +132,7 @@ describe('YAML as people write it', () => {
     ]);
   });
 
-  test('line ends of Windows, an end mark and empty documents change nothing', () => {
+  test('CRLF line endings, a document end marker and empty documents are ignored', () => {
     expect(names(read('a.yaml', '---\r\nservice:\r\n  name: web\r\n...\r\n---\r\n# end\r\n'))).toEqual(['web']);
   });
 
@@ -152,12 +152,12 @@ describe('YAML as people write it', () => {
     ['node_name: !vault x', 'tag'],
     ['node_name: *x', 'x'],
     ['- a', 'settings must be an object, got a list'],
-  ])('%j is refused by its cause', (text, message) => {
+  ])('%j is rejected with its cause', (text, message) => {
     expect(problemOf('a.yaml', text)).toContain(message);
   });
 });
 
-describe('a refusal names the place, the cause and what to write', () => {
+describe('an error gives the position, the cause and the fix', () => {
   test.each([
     [
       'a.json',
@@ -192,7 +192,7 @@ describe('a refusal names the place, the cause and what to write', () => {
     expect(problemOf(path, text)).toContain(message);
   });
 
-  test('of several files the one that says it', () => {
+  test('with several files, it names the file that set the value', () => {
     const files = {
       'a.hcl': 'performance { raft_multiplier = 1 }',
       'b.json': '{"performance":\n{"raft_multiplier": 11}}',
@@ -201,7 +201,7 @@ describe('a refusal names the place, the cause and what to write', () => {
   });
 });
 
-test('one weight of two leaves the other at 1', () => {
+test('if only one weight is set, the other defaults to 1', () => {
   expect(read('a.hcl', 'service { name = "a" weights { passing = 5 } }').services[0]?.weights).toEqual({
     Passing: 5,
     Warning: 1,
@@ -212,7 +212,7 @@ test('one weight of two leaves the other at 1', () => {
   });
 });
 
-test('the endings of names are taken in any letter case', () => {
+test('file extensions are case-insensitive', () => {
   expect(['A.JSON', 'b.Hcl', 'c.YML', 'd.txt', 'json'].map(configFormatOf)).toEqual([
     'json',
     'hcl',
@@ -222,8 +222,8 @@ test('the endings of names are taken in any letter case', () => {
   ]);
 });
 
-describe('configurations of newer versions', () => {
-  test('what says the same is taken over', () => {
+describe('configurations for newer Consul versions', () => {
+  test('newer keys map to their equivalents', () => {
     const config = read(
       'a.hcl',
       `ui_config { enabled = true dir = "/ui" content_path = "/x" }
@@ -251,7 +251,7 @@ describe('configurations of newer versions', () => {
     });
   });
 
-  test('a file with every key that ordinary ones have today starts an agent', () => {
+  test('a file with all common newer keys is accepted', () => {
     const config = read(
       'a.hcl',
       `use_streaming_backend = true
@@ -287,7 +287,7 @@ describe('configurations of newer versions', () => {
     expect(config.http).toBeDefined();
   });
 
-  test('certificates for one listener alone serve the others, too', () => {
+  test('certificate files set for one listener apply to all listeners', () => {
     const config = read('a.hcl', 'tls { internal_rpc { ca_file = "ca" verify_incoming = true } }');
     expect(config.tls).toMatchObject({ caFile: 'ca', verifyIncomingRpc: true, verifyIncomingHttps: false });
   });
@@ -297,17 +297,17 @@ describe('configurations of newer versions', () => {
     ['tls { grpc { verify_incoming = true } }', 'tls.grpc.verify_incoming has no counterpart here'],
     ['default_intention_policy = "deny"', 'default_intention_policy does not exist in this version'],
     ['partition = "team"', 'partition is a Consul Enterprise configuration'],
-  ])('what must not be passed over is refused: %s', (text, message) => {
+  ])('a setting that is unsafe to ignore is rejected: %s', (text, message) => {
     expect(problemOf('a.hcl', text)).toContain(message);
   });
 
-  test('what only asks for less is taken without a word', () => {
+  test('disabling an unsupported feature causes no warning', () => {
     const text =
       'peering { enabled = false } use_streaming_backend = false partition = "default" ports { grpc_tls = -1 }';
     expect(load({ 'a.hcl': text }).warnings).toEqual([]);
   });
 
-  test('the rest is named in one warning each', () => {
+  test('each other unsupported setting causes one warning', () => {
     const { warnings } = load({
       'a.hcl': 'auto_reload_config = true\nlimits { request_limits { mode = "permissive" } }',
     });
@@ -318,17 +318,17 @@ describe('configurations of newer versions', () => {
   });
 });
 
-test('one token in several places is warned about, since it loses rights', () => {
+test('reusing the master token as agent_master causes a warning', () => {
   const { warnings } = load({ 'a.hcl': 'acl { tokens { master = "x" agent_master = "x" } }' });
   expect(warnings).toEqual([expect.stringContaining('acl.tokens.agent_master is the same token as acl.tokens.master')]);
 });
 
-test('one expected server is a bootstrap server, in -dev too', () => {
+test('bootstrap_expect = 1 means bootstrap, including with -dev', () => {
   expect(read('a.hcl', 'bootstrap_expect = 1').server).toMatchObject({ bootstrap: true, bootstrapExpect: 0 });
   expect(read('a.hcl', 'bootstrap = true bootstrap_expect = 1').server.bootstrap).toBe(true);
 });
 
-test('of a file of another kind all keys are named, and the first ones explained', () => {
+test('all unknown keys of an unrelated file are listed, and the first 100 get details', () => {
   const text = Array.from({ length: 300 }, (_, i) => `datacentre${i} = 1\n`).join('');
   const message = problemOf('a.hcl', text);
   expect(message.match(/invalid config key datacentre/g)).toHaveLength(300);
@@ -345,5 +345,5 @@ test('ten times as many services take about ten times as long', () => {
     return process.cpuUsage(start).user;
   };
   seconds(500);
-  expect(seconds(10_000) / seconds(1000)).toBeLessThan(40); // Room for a busy machine; with the square of it it is 100.;
+  expect(seconds(10_000) / seconds(1000)).toBeLessThan(40); // The limit allows for a busy machine. Quadratic time would give 100.
 });

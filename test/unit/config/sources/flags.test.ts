@@ -54,15 +54,15 @@ describe('parseFlags', () => {
     [['-http-port=x'], 'invalid value "x" for flag -http-port: strconv.ParseInt: parsing "x": invalid syntax'],
     [['-wait=5'], 'invalid value "5" for flag -wait: time: missing unit in duration "5"'],
     [['-meta=k'], 'invalid value "k" for flag -meta: Missing "=" value in argument: k'],
-  ])('%j is refused in the words of Go', (argv, message) => {
+  ])("%j is rejected with Go's message", (argv, message) => {
     expect(() => parseFlags(table, argv)).toThrow(new FlagError(message));
   });
 
-  test.each(['-h', '-help', '--help'])('%s asks for help', (word) => {
+  test.each(['-h', '-help', '--help'])('%s requests help', (word) => {
     expect(parseFlags(table, ['-server', word, '-frob']).help).toBe(true);
   });
 
-  test('the order over several flags is kept', () => {
+  test('the order of different flags is preserved', () => {
     expect(parseFlags(table, ['-node=a', '-retry-join=b', '-node=c']).given).toEqual([
       { name: 'node', text: 'a' },
       { name: 'retry-join', text: 'b' },
