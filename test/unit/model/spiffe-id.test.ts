@@ -16,7 +16,7 @@ test.each<[string, SpiffeId]>([
     { kind: 'agent', trustDomain: 'x.consul', datacenter: 'dc1', agent: 'n' },
   ],
   ['spiffe://x.consul', { kind: 'authority', trustDomain: 'x.consul' }],
-])('%s is read and written', (uri, id) => {
+])('%s is parsed and formatted', (uri, id) => {
   expect(parseSpiffeId(uri)).toEqual(id);
   expect(spiffeUri(id)).toBe(uri);
 });
@@ -29,6 +29,6 @@ test.each([
   'spiffe://x.consul/ns/default/dc/dc1/svc/%zz',
   'spiffe:///ns/default/dc/dc1/svc/a',
   '',
-])('%j is none', (uri) => {
+])('%j is not a SPIFFE ID', (uri) => {
   expect(parseSpiffeId(uri)).toBeNull();
 });

@@ -96,7 +96,7 @@ describe('a service definition', () => {
       { ...proxy({}), kind: 'terminating-gateway' },
       ['The Proxy.DestinationServiceName configuration is invalid for a terminating-gateway'],
     ],
-  ])('the rules of proxies and gateways: %j', ({ kind, port, proxy, connect }, problems) => {
+  ])('is validated against the proxy and gateway rules: %j', ({ kind, port, proxy, connect }, problems) => {
     expect(
       kindProblems({
         Kind: kind ?? '',
@@ -133,7 +133,7 @@ describe('a check definition', () => {
 });
 
 describe('addresses', () => {
-  test('a tag that names a family holds a literal of it', () => {
+  test('an address with an _ipv4 or _ipv6 tag must be a literal of that family', () => {
     expect(taggedAddressesProblem({ lan_ipv4: { Address: '10.0.0.1', Port: 1 }, own: { Address: 'x', Port: 1 } })).toBe(
       null,
     );
@@ -145,7 +145,7 @@ describe('addresses', () => {
     );
   });
 
-  test('literals are told from names as the system does', () => {
+  test('ipFamily agrees with net.isIP', () => {
     const fragments = string({ unit: constantFrom(...'0123456789abcdef:.'.split('')), maxLength: 20 });
     check(
       property(oneof(ipV4(), ipV6(), fragments), (text) => {

@@ -1,6 +1,6 @@
 // Compares decoded msgpack by path.
 
-/** Paths at which two values differ; fields that only `b` has do not count when `a` is sparse. */
+/** Yields the paths at which two values differ. With `sparse`, fields that only `b` has are ignored. */
 export function* differing(a: unknown, b: unknown, path = '', sparse = false): Generator<string> {
   if (a instanceof Uint8Array && b instanceof Uint8Array) {
     if (Buffer.compare(a, b) !== 0) yield path;

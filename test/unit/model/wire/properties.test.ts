@@ -1,5 +1,5 @@
-// What a shape reads it can write, and reads the same again: for every call, whatever fields a message lacks, in
-// whatever order they stand. The messages are made of the recorded ones.
+// Tests that every RPC shape can encode what it decodes and then decode it to the same value, even if fields are
+// missing or reordered. The messages are derived from recorded ones.
 import { readdirSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { array, assert, boolean, constantFrom, property } from 'fast-check';
@@ -46,7 +46,7 @@ const messages: readonly Message[] = readdirSync(folder).flatMap((file) => {
   });
 });
 
-/** Leaves fields out, as `keep` says one after the other, and turns the order of the others round. */
+/** Drops each field for which `keep` returns false, and reverses the order of the rest. */
 function thinned(value: MsgpackValue, keep: () => boolean): MsgpackValue {
   if (Array.isArray(value)) return value.map((item) => thinned(item, keep));
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value;
@@ -54,14 +54,14 @@ function thinned(value: MsgpackValue, keep: () => boolean): MsgpackValue {
   return Object.fromEntries(kept.toReversed().map(([key, item]) => [key, thinned(item, keep)]));
 }
 
-/** What is read, written and read again. */
+/** Decodes a message, encodes it and decodes it again. */
 function again({ shape, bytes }: Message): { readonly once: unknown; readonly twice: unknown } {
   const once = decodeShape(shape, bytes);
   return { once, twice: decodeShape(shape, encodeShape(shape, once)) };
 }
 
 describe('every shape', () => {
-  test('reads again what it has written', () => {
+  test('round-trips any decoded value', () => {
     assert(
       property(constantFrom(...messages), array(boolean(), { minLength: 1, maxLength: 40 }), (message, choices) => {
         let at = 0;
@@ -75,16 +75,19 @@ describe('every shape', () => {
   });
 
   const none = ['ConfigEntry.Apply', 'ConfigEntry.Delete'];
-  test.each(Object.keys(shapes).filter((method) => !none.includes(method)))('%s knows what nothing is', (method) => {
-    const { request, reply } = shapes[method]!;
-    for (const shape of [request, reply]) {
-      const { once, twice } = again({ shape, bytes: Uint8Array.of(0xc0) });
-      expect(once).toEqual(shape.zero);
-      expect(twice).toEqual(once);
-    }
-  });
+  test.each(Object.keys(shapes).filter((method) => !none.includes(method)))(
+    '%s decodes nil to its zero value',
+    (method) => {
+      const { request, reply } = shapes[method]!;
+      for (const shape of [request, reply]) {
+        const { once, twice } = again({ shape, bytes: Uint8Array.of(0xc0) });
+        expect(once).toEqual(shape.zero);
+        expect(twice).toEqual(once);
+      }
+    },
+  );
 
-  test.each(none)('%s refuses what has no entry', (method) => {
+  test.each(none)('%s rejects a request without an entry', (method) => {
     expect(() => decodeShape(shapes[method]!.request, Uint8Array.of(0xc0))).toThrow('a config entry was expected');
   });
 });

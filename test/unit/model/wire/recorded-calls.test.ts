@@ -1,6 +1,5 @@
-// Every request and reply that was recorded from the real Consul is read and written back as the same bytes. Where the
-// bytes differ, the values must not, as the order of maps with the user's keys is left to chance in Go; and where those
-// differ, `exceptions` says why.
+// Tests that every request and reply recorded from Consul is re-encoded to the same bytes. If the bytes differ, the
+// values must still be equal, because Go orders map keys randomly. `exceptions` explains the remaining differences.
 import { readdirSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -26,12 +25,12 @@ const shapes = new Map<string, AnyCallShape>(
   Object.entries({ ...callShapes, ...serverCallShapes } as unknown as Record<string, AnyCallShape>),
 );
 
-/** What is written otherwise than it was read, by the path of the value. */
+/** The values that change in a round trip, by method and path. */
 const exceptions: readonly (readonly [method: RegExp, path: RegExp, why: string])[] = [
-  [/^Operator\.ServerHealth$/, /StableSince$/, 'milliseconds in memory'],
+  [/^Operator\.ServerHealth$/, /StableSince$/, 'the time has millisecond precision in memory'],
   [/^FederationState\.Apply$/, /UpdatedAt$/, 'a nil time is the zero time'],
-  [/^Coordinate\.Update$/, /^Coord\./, 'integers where floats belong; and NaN, which equals nothing'],
-  [/^ConfigEntry\.Delete$/, /^$/, "agents leave the entry's own kind empty: the one in front counts"],
+  [/^Coordinate\.Update$/, /^Coord\./, 'integers become floats, and NaN is not equal to itself'],
+  [/^ConfigEntry\.Delete$/, /^$/, "agents leave the entry's Kind empty, and the kind prefix fills it"],
 ];
 
 const recorded = readdirSync(folder)
@@ -41,14 +40,14 @@ const recorded = readdirSync(folder)
     return vectors.map((vector, i) => ({
       ...vector,
       title: `${file} #${i} ${vector.method} ${vector.note ?? ''}`,
-      // A test client of our own left out what it did not need; the peer never does.
+      // The recording's test client omitted fields that it did not need, which Consul never does.
       sparse: file === 'errors.json' || /own test client/.test(vector.note ?? ''),
     }));
   })
   .filter(({ method, request_body_hex: hex }) => method !== undefined && hex !== undefined);
 
 describe('recorded calls', () => {
-  test('are there, and every method has its shapes', () => {
+  test('exist in the fixtures, and every method has a shape', () => {
     expect(recorded.length).toBeGreaterThan(250);
     expect(recorded.map(({ method }) => method!).filter((method) => !shapes.has(method))).toEqual([]);
   });
