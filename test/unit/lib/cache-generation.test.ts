@@ -24,26 +24,26 @@ test.each([
   ['clusterChanged', [true, true, false]],
   ['agentChanged', [false, false, true]],
   ['allChanged', [true, true, true]],
-] as const)('%s begins new editions of what it concerns', (change, isNew) => {
+] as const)('%s starts a new generation for the affected responses', (change, isNew) => {
   const before = editions();
   expect(before).toEqual(editions());
   validity[change]();
   expect(editions().map((edition, at) => edition !== before[at])).toEqual(isNew);
 });
 
-test('there is no edition for who would have to ask others', () => {
+test('there is no generation for reads that need another server', () => {
   answers = 'stale';
   expect(editions().map((edition) => edition !== undefined)).toEqual([false, true, true]);
   answers = 'none';
   expect(editions().map((edition) => edition !== undefined)).toEqual([false, false, true]);
 });
 
-test('there is none at all when nothing is to be remembered', () => {
+test('there is no generation while caching is disabled', () => {
   isOn = false;
   expect(editions()).toEqual([undefined, undefined, undefined]);
 });
 
-test('with ACLs other rights begin new editions, and there is none while others say what tokens may', () => {
+test('with ACLs, a permission change starts new generations, and there is none while tokens resolve remotely', () => {
   let rights: number | undefined = 1;
   validity = new Validity({ isOn: () => isOn, answersReads: () => true, rights: () => rights });
   const before = editions();

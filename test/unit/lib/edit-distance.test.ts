@@ -10,6 +10,6 @@ test.each([
   ['', 'ab', 2],
   ['abcdef', 'uvwxyz', 4],
   ['a', 'abcdefgh', 4],
-])('%j is %j with so many letters mistyped', (a, b, distance) => {
+])('the edit distance from %j to %j is correct', (a, b, distance) => {
   expect(editDistance(a, b, 3)).toBe(distance);
 });

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { encodeGoJson } from '../../../src/codec/index.ts';
 import { inOnePiece } from '../../../src/lib/index.ts';
 
-test('a text that is kept takes little more than its letters', () => {
+test('a flattened string takes little more memory than its characters', () => {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as () => void;
   const record = Object.fromEntries(Array.from({ length: 30 }, (_, at) => [`Field${at}`, at]));

@@ -14,7 +14,7 @@ test.each([
   expect(redactUrl(url)).toBe(expected);
 });
 
-test('every URL in a text loses its password', () => {
+test('the password of every URL in a text is redacted', () => {
   expect(redactUrlPasswords('from http://a:b@c/ to postgres://d:e@f@g and http://h:80/i@j')).toBe(
     'from http://a:xxxxx@c/ to postgres://d:xxxxx@g and http://h:80/i@j',
   );

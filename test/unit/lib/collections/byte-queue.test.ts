@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { ByteQueue, PeerBudget } from '../../../../src/lib/index.ts';
 
 describe('a byte queue', () => {
-  test('gives back what was put in, in order, however it was cut', () => {
+  test('returns the pushed bytes in order, for any chunk sizes', () => {
     const piece = fc.oneof(fc.integer({ min: 0, max: 20 }), fc.integer({ min: 4_000, max: 5_000 }));
     const step = fc.oneof(
       piece.map((bytes) => ({ push: bytes })),
@@ -30,7 +30,7 @@ describe('a byte queue', () => {
     );
   });
 
-  test('puts small pieces together', () => {
+  test('coalesces small chunks', () => {
     const queue = new ByteQueue();
     for (let at = 0; at < 100_000; at++) queue.push(Uint8Array.of(at & 0xff));
     let pieces = 0;
@@ -38,14 +38,14 @@ describe('a byte queue', () => {
     expect(pieces).toBeLessThan(10);
   });
 
-  test('takes back what was read too far', () => {
+  test('returns unshifted bytes first', () => {
     const queue = new ByteQueue();
     queue.push(Uint8Array.of(3, 4));
     queue.unshift(Uint8Array.of(1, 2));
     expect([...queue.shift()!, ...queue.shift()!]).toEqual([1, 2, 3, 4]);
   });
 
-  test('keeps what was taken as it was', () => {
+  test('does not modify a chunk after returning it', () => {
     const queue = new ByteQueue();
     queue.push(Uint8Array.of(1));
     queue.push(Uint8Array.of(2));
@@ -56,8 +56,8 @@ describe('a byte queue', () => {
   });
 });
 
-describe('a budget', () => {
-  test('is for each peer, and comes back', () => {
+describe('a peer budget', () => {
+  test('applies to each peer separately and can be released', () => {
     const budget = new PeerBudget(100);
     expect(budget.change('a', 100)).toBe(true);
     expect(budget.change('b', 1)).toBe(true);

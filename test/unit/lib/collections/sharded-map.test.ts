@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { WideMap, WideSet } from '../../../../src/lib/index.ts';
 
-test('it holds what is put in, in whatever order it is asked for, and no part of it holds much', () => {
+test('ShardedMap finds all entries in any lookup order and keeps its shards small', () => {
   const records = Array.from({ length: 100_000 }, (_, at) => ({ at }));
   const map = new WideMap<object, object>();
   const spy = vi.spyOn(Map.prototype, 'set');
@@ -17,7 +17,7 @@ test('it holds what is put in, in whatever order it is asked for, and no part of
   expect(map.get({})).toBeUndefined();
 });
 
-test('a set counts each key once, also when it comes again in another part', () => {
+test('ShardedSet counts a key once, even if it is added again after its shard is full', () => {
   const set = new WideSet<string>();
   for (let at = 0; at < 150_000; at++) set.add(`name-${at % 70_000}`);
   expect(set.size).toBe(70_000);

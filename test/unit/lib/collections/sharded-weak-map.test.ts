@@ -1,8 +1,8 @@
-/** Many small maps in the place of a large one: what grows at a time stays small. */
+/** Tests that ShardedWeakMap spreads its keys over many small maps. */
 import { expect, test, vi } from 'vitest';
 import { numberOfName, WideWeakMap } from '../../../../src/lib/index.ts';
 
-test('it holds what is put in, and no part of it holds much', () => {
+test('ShardedWeakMap finds all entries and keeps its shards small', () => {
   const sizes = new Map<object, number>();
   const set = vi.spyOn(WeakMap.prototype, 'set').mockImplementation(function (this: WeakMap<object, unknown>) {
     sizes.set(this, (sizes.get(this) ?? 0) + 1);

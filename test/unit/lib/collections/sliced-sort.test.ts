@@ -2,7 +2,7 @@ import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { sorting } from '../../../../src/lib/index.ts';
 
-test('sorting in steps gives what sorting at once gives, equal items in their order', () => {
+test('the time-sliced sort is stable and matches toSorted', () => {
   const items = fc.array(fc.nat(50), { maxLength: 3000, size: 'max' });
   fc.assert(
     fc.property(items, (values) => {
