@@ -1,8 +1,8 @@
-/** Long work ends its turn by the clock, and one turn is never that of two long works. */
+/** Tests that long work yields based on the clock, and that two long tasks never share a tick. */
 import { expect, test } from 'vitest';
 import { type Clock, inTurns, pacer, pieceMsMax } from '../../../src/interfaces/index.ts';
 
-/** The clock and the event loop of one who works: time passes by work alone, turns when the test says so. */
+/** Creates a fake clock and event loop. Time advances only through work, and ticks run only on request. */
 function workshop() {
   const waiting: (() => void)[] = [];
   let nowMs = 0;
@@ -18,12 +18,12 @@ function workshop() {
   return {
     clock,
     waiting,
-    /** One turn of the event loop, with what its promises do. */
+    /** Runs one tick of the event loop, including its promise callbacks. */
     turn: async () => {
       for (const callback of waiting.splice(0)) callback();
       await new Promise((resolve) => setImmediate(resolve));
     },
-    /** So many steps, a millisecond each. */
+    /** A task with the given number of steps, each taking one millisecond. */
     work: function* (this: void, steps: number, note: () => void = () => undefined): Generator<void, number> {
       for (let step = 0; step < steps; step++) {
         note();
@@ -35,13 +35,13 @@ function workshop() {
   };
 }
 
-test('short work is done at once', () => {
+test('short work completes synchronously', () => {
   const { clock, work, waiting } = workshop();
   expect(inTurns(clock, work(pieceMsMax - 1))).toBe(pieceMsMax - 1);
   expect(waiting).toEqual([]);
 });
 
-test('long work lets others go first whenever the time of a piece is over', async () => {
+test('long work yields to the event loop after each time slice', async () => {
   const { clock, work, waiting, turn } = workshop();
   let steps = 0;
   const done = inTurns(
@@ -54,7 +54,7 @@ test('long work lets others go first whenever the time of a piece is over', asyn
   expect(await done).toBe(3 * pieceMsMax + 1);
 });
 
-test('works that follow each other in one turn share its time, and short ones are done in it all the same', async () => {
+test('consecutive tasks in one tick share its budget, but short tasks still complete in it', async () => {
   const { clock, work, waiting, turn } = workshop();
   let steps = 0;
   const note = (): void => void steps++;
@@ -68,7 +68,7 @@ test('works that follow each other in one turn share its time, and short ones ar
   expect(await second).toBe(pieceMsMax);
 });
 
-test('of many long works one has its turn at a time', async () => {
+test('only one of several long tasks runs per tick', async () => {
   const { clock, work, waiting, turn } = workshop();
   let steps = 0;
   const each = 4 * pieceMsMax;
@@ -89,7 +89,7 @@ test('of many long works one has its turn at a time', async () => {
   expect(await Promise.all(works)).toEqual([each, each, each]);
 });
 
-test('a loop whose steps are answered at once is paced the same way', async () => {
+test('pacer time-slices a loop whose steps resolve immediately', async () => {
   const { clock, work, turn } = workshop();
   const paced = pacer(clock);
   expect(paced()).toBeUndefined();
