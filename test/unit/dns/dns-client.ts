@@ -1,10 +1,10 @@
-// Asks a DNS server over real loopback sockets, and plays upstream resolvers from a script.
+// A DNS test client that uses real loopback sockets, and a scripted upstream resolver.
 import { createSocket } from 'node:dgram';
 import { connect, createServer, type Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import packet, { type Answer, type Packet } from 'dns-packet';
 
-/** Whether this machine can talk to itself over IPv6. */
+/** Whether this machine has an IPv6 loopback address. */
 export const hasIpv6 = Object.values(networkInterfaces()).some((all = []) =>
   all.some(({ address }) => address === '::1'),
 );
@@ -31,7 +31,7 @@ export function framed(message: Buffer): Buffer {
   return Buffer.concat([length, message]);
 }
 
-/** The complete messages at the start of `stream`, and what is left. */
+/** Splits `stream` into its complete messages and the remaining bytes. */
 export function unframed(stream: Buffer): { messages: Buffer[]; rest: Buffer } {
   const messages: Buffer[] = [];
   let rest = stream;
@@ -100,7 +100,7 @@ export interface ReadReply {
   readonly additional: readonly ReadRecord[];
 }
 
-/** A reply, read by somebody else's decoder; without EDNS. */
+/** Decodes a response with dns-packet as an independent decoder, dropping the EDNS record. */
 export function readReply(reply: Buffer): ReadReply {
   const { id, flags = 0, answers = [], authorities = [], additionals = [] } = packet.decode(reply);
   return {
@@ -114,7 +114,7 @@ export function readReply(reply: Buffer): ReadReply {
 
 const rcodes = ['NOERROR', 'FORMERR', 'SERVFAIL', 'NXDOMAIN', 'NOTIMP', 'REFUSED'];
 
-/** An upstream resolver that answers as told, on UDP and TCP. */
+/** Starts an upstream resolver that returns the scripted responses over UDP and TCP. */
 export async function startRecursor(answers: ScriptedAnswer[]): Promise<ScriptedRecursor> {
   const asked: ScriptedRecursor['asked'] = [];
   const reply = (query: Buffer, transport: 'udp' | 'tcp'): Buffer | null => {

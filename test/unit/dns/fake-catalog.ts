@@ -1,4 +1,4 @@
-// A catalog in memory behind the named calls, as small as the DNS tests allow: no index, no ACL, no blocking.
+// A minimal in-memory catalog that implements the RPCs for the DNS tests. It has no indexes, ACLs or blocking queries.
 import {
   CallError,
   type CallName,
@@ -108,7 +108,7 @@ export class FakeCatalog implements NamedCaller {
     return [...this.nodes.values()].toSorted((a, b) => (a.node.Node < b.node.Node ? -1 : 1));
   }
 
-  /** The same array for the same question until the next registration, as the server promises. */
+  /** Returns the same array for the same request until the next registration, as the real server does. */
   #once<T>(key: string, compute: () => T[]): readonly T[] {
     let found = this.#results.get(key) as readonly T[] | undefined;
     if (found === undefined) this.#results.set(key, (found = compute()));

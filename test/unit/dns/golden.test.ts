@@ -1,6 +1,6 @@
-// The recorded answers of the real Consul 1.8.7, replayed over loopback against the DNS server in front of two
-// catalogs filled by the recordings' own registrations: the tests' own, and the real server's named calls. The same files run against the whole agent in
-// test/golden/dns.test.ts; what needs more than a catalog is left to that run.
+// Replays responses recorded from Consul 1.8.7 against the DNS server over loopback. Each recording runs against both
+// the fake catalog and the real server, filled with the recording's registrations. test/golden/dns.test.ts runs the
+// same files against a whole agent and covers the cases that need more than a catalog.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -106,11 +106,11 @@ const backends: Readonly<Record<string, () => Backend>> = {
   },
 };
 
-/** Why a case cannot be asked of a catalog alone; null when it can. */
+/** Returns why a case needs more than a catalog, or null if it can run here. */
 function leftOut(doc: DnsRecording, each: DnsCase): string | null {
-  if (doc.agent.acl !== undefined) return 'tokens belong to the agent';
-  if (doc.peers !== undefined) return 'other datacenters are not there';
-  // Names that are not found are answered all the same.
+  if (doc.agent.acl !== undefined) return 'tokens need an agent';
+  if (doc.peers !== undefined) return 'other datacenters are not available';
+  // Cases that expect an error response need no setup, so they can run.
   if (each.expect.rcode !== 'NOERROR') return null;
   const kind = /\.(query|ingress)\./i.exec(each.query.name ?? '')?.[1];
   return kind === undefined ? null : 'prepared queries and gateways are set up over HTTP';
@@ -178,14 +178,14 @@ for (const { doc, backend, create } of variants) {
   });
 }
 
-test('only what needs more than a catalog is left out', () => {
+test('only cases that need more than a catalog are skipped', () => {
   const left = docs.flatMap((doc) => doc.cases.flatMap((each) => leftOut(doc, each) ?? []));
   const counts = Object.fromEntries(
     [...new Set(left)].map((reason) => [reason, left.filter((r) => r === reason).length]),
   );
   expect(counts).toEqual({
-    'other datacenters are not there': 30,
+    'other datacenters are not available': 30,
     'prepared queries and gateways are set up over HTTP': 20,
-    'tokens belong to the agent': 9,
+    'tokens need an agent': 9,
   });
 });

@@ -28,7 +28,7 @@ describe('zones', () => {
     expect(zoneOf(lookupLabels(parseName(name)), domains)).toBe(zone);
   });
 
-  test('an alternative domain below the primary one is cut off whole', () => {
+  test('an alternative domain inside the primary domain is stripped completely', () => {
     const both = domainsOf('corp.example', 'alt.corp.example.');
     const labels = lookupLabels(parseName('n1.node.alt.corp.example'));
     expect(zoneOf(labels, both)).toBe('own');
@@ -36,7 +36,7 @@ describe('zones', () => {
   });
 });
 
-describe('names of our zone', () => {
+describe('names in the Consul zone', () => {
   test.each([
     ['web.service.consul', service('web')],
     ['Tag.Web.Service.DC2.consul', service('web', 'tag', 'dc2')],
@@ -74,7 +74,7 @@ describe('names of our zone', () => {
   test.each([
     ['_web._tcp.consul', service('web')],
     ['_web._tcp.dc1.consul', service('web', '', 'dc1')],
-  ])('%s may leave out "service" when SRV is asked for', (name, expected) => {
+  ])('%s may omit "service" in an SRV query', (name, expected) => {
     expect(look(name, recordType.SRV)).toEqual(expected);
   });
 });

@@ -1,4 +1,4 @@
-// What the recordings do not show: failures, staleness, tokens, limits of recursion, and that nothing breaks it.
+// Tests what the recordings do not cover: failures, staleness, tokens, recursion limits and malformed input.
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { defaultDnsOptions, type DnsOptions } from '../../../src/dns/index.ts';
@@ -41,7 +41,7 @@ function setUp(changes: Partial<DnsOptions> = {}, dependencies: Partial<Responde
     const reply = await responder.respond(query(name, type), transport, '127.0.0.1:1');
     return reply === null ? null : readReply(reply);
   };
-  /** As resolvers ask: with EDNS. */
+  /** Queries with EDNS, as a recursive resolver does. */
   const resolve = async (name: string, type: number = recordType.A) => {
     const opt = { udpSize: 1232, data: new Uint8Array(0) };
     return readReply((await responder.respond(query(name, type, opt), 'udp', '127.0.0.1:1'))!);
@@ -56,7 +56,7 @@ function query(name: string, type: number, opt: OptRecord | null = null): Buffer
 
 const web = { Node: 'n1', Address: '10.0.0.1', Service: { ID: 'web', Service: 'web', Port: 80 } };
 
-describe('failing calls', () => {
+describe('failed RPCs', () => {
   test.each([
     ['No cluster leader', 2],
     ['rpc error making call: ACL not found', 2],
@@ -81,8 +81,8 @@ describe('failing calls', () => {
   });
 });
 
-describe('reads', () => {
-  test('carry the token of the moment and may be stale', async () => {
+describe('catalog reads', () => {
+  test('use the current token and allow stale results', async () => {
     let token = 'a';
     const { catalog, ask } = setUp({}, { token: () => token });
     await ask('web.service.consul');
@@ -94,7 +94,7 @@ describe('reads', () => {
     ]);
   });
 
-  test('are repeated at the leader when too old, and counted when somewhat old', async () => {
+  test('are retried on the leader beyond max_stale, and counted when over 5 s stale', async () => {
     const { catalog, ask, counted, lines } = setUp({ maxStaleMs: 10_000 });
     catalog.lastContactNs = 6e9;
     await ask('web.service.consul');
@@ -109,7 +109,7 @@ describe('reads', () => {
     expect(lines).toContain('WARN Query results too stale, re-requesting');
   });
 
-  test('go through the cache only when it is to be used, and never for reverse names', async () => {
+  test("use the agent's cache only if useCache is set, and never for reverse lookups", async () => {
     const cache = new FakeCatalog();
     cache.register(web);
     const cachedCaller: NamedCaller = cache;
@@ -125,7 +125,7 @@ describe('reads', () => {
     catalog.register(web);
     await ask('web.service.consul');
     const nodes = (await catalog.call('Health.ServiceNodes', catalog.calls[0]!.request as never)).Nodes;
-    // A record changed behind the cache's back is not looked at again.
+    // The cache does not notice a record that is mutated in place.
     Object.assign(nodes[0]!.Node, { Address: '10.9.9.9' });
     expect((await ask('web.service.consul'))!.answer).toMatchObject([{ data: '10.0.0.1' }]);
     catalog.register({ ...web, Address: '10.0.0.2' });
@@ -133,7 +133,7 @@ describe('reads', () => {
   });
 });
 
-describe('answers', () => {
+describe('responses', () => {
   test('omit metadata that is too long for a TXT string', async () => {
     const { catalog, ask, lines } = setUp();
     catalog.register({ Node: 'm', Address: '10.0.0.1', NodeMeta: { k: 'x'.repeat(300), short: 'y' } });
@@ -166,7 +166,7 @@ describe('answers', () => {
     expect(lines).toContain('WARN failed to respond error=Error: unexpected');
   });
 
-  test('name servers: three at most, none with an odd name', async () => {
+  test('list at most three name servers and skip invalid node names', async () => {
     const { catalog, ask, lines } = setUp();
     for (const Node of ['s1', 's2', 'S3', 's4', 'bad_name', 'bad.name']) {
       catalog.register({ Node, Address: '10.0.0.1', Service: { ID: 'consul', Service: 'consul' } });
@@ -181,7 +181,7 @@ describe('answers', () => {
     expect(lines).toContain('WARN Skipping invalid node for NS records node=bad_name');
   });
 
-  test('chains in our zone end after four names', async () => {
+  test('follow a CNAME chain in the Consul zone for at most four names', async () => {
     const { catalog, ask, lines } = setUp();
     for (let i = 0; i < 8; i++) {
       const Service = { ID: `c${i}`, Service: `c${i}`, Address: `c${i + 1}.service.consul` };
@@ -193,7 +193,7 @@ describe('answers', () => {
     expect(lines.some((line) => line.startsWith('ERROR Infinite recursion detected'))).toBe(true);
   });
 
-  test('every instance comes first equally often', async () => {
+  test('put every instance first equally often', async () => {
     const { catalog, ask } = setUp();
     const count = 20;
     for (let i = 0; i < count; i++) {
@@ -209,7 +209,7 @@ describe('answers', () => {
     expect(chiSquared).toBeLessThan(43.8);
   });
 
-  test('of 100,000 instances look at as many as there is room for', async () => {
+  test('for 100,000 instances read only as many as fit', async () => {
     const { catalog, ask } = setUp();
     catalog.register(web);
     await ask('web.service.consul');
@@ -233,7 +233,7 @@ describe('answers', () => {
     expect(seen.size).toBeLessThan(1100);
   });
 
-  test('are timed by kind', async () => {
+  test('are timed in separate metrics for domain and PTR queries', async () => {
     const { catalog, ask, sampled } = setUp();
     catalog.register(web);
     await ask('web.service.consul');
@@ -268,7 +268,7 @@ describe('a resolver', () => {
     'eu.web.query.dc1.consul',
     '0.10.in-addr.arpa',
     '8.b.d.0.1.0.0.2.ip6.arpa',
-  ])('is told that %s exists, for there are names below it', async (name) => {
+  ])('gets NOERROR for the empty non-terminal %s', async (name) => {
     const { resolve } = setUpNames();
     expect(await resolve(name)).toMatchObject({ code: 0, answer: [], authority: [{ name, type: 'SOA' }] });
   });
@@ -280,13 +280,13 @@ describe('a resolver', () => {
     'm.example.node.consul',
     'v.service.consul',
     'eu.query.consul',
-  ])('is told that %s does not exist', async (name) => {
+  ])('gets NXDOMAIN for %s', async (name) => {
     const { resolve } = setUpNames();
     expect(await resolve(name)).toMatchObject({ code: 3, authority: [{ name: 'consul', type: 'SOA' }] });
     expect(await resolve(name, recordType.SRV)).toMatchObject({ code: 3 });
   });
 
-  test('is told that a datacenter does not exist when no server knows it', async () => {
+  test('gets NXDOMAIN for a datacenter that no server can reach', async () => {
     const { catalog, resolve } = setUpNames();
     catalog.fail = new CallError('rpc error making call: No path to datacenter');
     expect(await resolve('dc9.consul')).toMatchObject({ code: 3 });
@@ -308,7 +308,7 @@ describe('a resolver', () => {
     expect(await resolve(name, type)).toMatchObject({ code: 0, answer: [], authority: [{ name, type: 'SOA' }] });
   });
 
-  test('gets the addresses of the asked family behind a CNAME, and no others', async () => {
+  test('gets only addresses of the requested family after a CNAME', async () => {
     const { resolve } = setUpNames();
     const link = { type: 'CNAME', data: 'web.service.consul' };
     expect((await resolve('alias.service.consul')).answer).toMatchObject([link, { type: 'A', data: '10.0.0.1' }]);
@@ -316,14 +316,14 @@ describe('a resolver', () => {
     expect((await resolve('alias.service.consul', recordType.CNAME)).answer).toMatchObject([link]);
   });
 
-  test('finds the zone’s own records at the alternative domain, under that name', async () => {
+  test("gets the zone's SOA record under the alternative domain's name", async () => {
     const { resolve } = setUp({ altDomain: 'alt.example' });
     const soa = { name: 'alt.example', type: 'SOA' };
     expect(await resolve('alt.example', recordType.SOA)).toMatchObject({ code: 0, answer: [soa] });
   });
 });
 
-test('100,000 damaged packets neither crash it nor get a malformed reply', async () => {
+test('100,000 corrupt packets cause no crash and no malformed response', async () => {
   const { catalog, responder } = setUp();
   catalog.register(web);
   catalog.register({ ...web, Node: 'x', Service: { ...web.Service, ID: 'x', Address: 'db.example.test' } });
@@ -356,7 +356,7 @@ test('100,000 damaged packets neither crash it nor get a malformed reply', async
   expect(replies).toBeGreaterThan(10_000);
 });
 
-test('random bytes neither crash it nor get a malformed reply', async () => {
+test('random bytes cause no crash and no malformed response', async () => {
   const { responder } = setUp();
   await fc.assert(
     fc.asyncProperty(fc.uint8Array({ maxLength: 600 }), async (bytes) => {
@@ -367,20 +367,20 @@ test('random bytes neither crash it nor get a malformed reply', async () => {
   );
 });
 
-describe('what DNS cannot hold', () => {
+describe('data that DNS cannot represent', () => {
   const long = 'x'.repeat(64);
   const service = (address = '') => ({ Service: 'web', Port: 80, Address: address });
 
   test.each([
     ['a service address with an empty label', { Node: 'n2', Address: '10.0.0.2', Service: service('a..b') }],
     [
-      'a service address with a label too long',
+      'a service address with an overlong label',
       { Node: 'n2', Address: '10.0.0.2', Service: service(`${long}.example`) },
     ],
-    ['a name too long', { Node: 'n2', Address: '10.0.0.2', Service: service('abcdefghi.'.repeat(26)) }],
+    ['an overlong service address', { Node: 'n2', Address: '10.0.0.2', Service: service('abcdefghi.'.repeat(26)) }],
     ['a node name with an empty label', { Node: 'n2..x', Address: '10.0.0.2', Service: service() }],
     ['a node name too long for a label', { Node: long, Address: '10.0.0.2', Service: service() }],
-  ])('%s takes its instance out of the answer, not the service', async (_, bad) => {
+  ])('%s omits only that instance from the response', async (_, bad) => {
     const { catalog, ask, lines } = setUp();
     catalog.register(web);
     catalog.register(bad);
@@ -392,12 +392,12 @@ describe('what DNS cannot hold', () => {
       additional: { length: 1 },
     });
     await ask('web.service.consul', recordType.SRV);
-    // Once for each list that was prepared, not for each query.
+    // The warning is logged once per prepared list, not once per query.
     const warnings = lines.filter((line) => line.startsWith('WARN A record was left out'));
     expect(warnings).toHaveLength(byNode ? 1 : 2);
   });
 
-  test('of a lone instance leaves the service there, with nothing to say', async () => {
+  test("in a service's only instance results in an empty NOERROR response", async () => {
     const { catalog, ask } = setUp();
     catalog.register({ Node: 'n2', Address: '10.0.0.2', Service: service('a..b') });
     const nothing = { code: 0, answer: [], authority: { length: 1 } };
@@ -405,7 +405,7 @@ describe('what DNS cannot hold', () => {
     expect(await ask('web.service.consul', recordType.SRV)).toMatchObject(nothing);
   });
 
-  test('of metadata costs the instance its metadata only', async () => {
+  test('in metadata omits only the metadata', async () => {
     const { catalog, ask } = setUp();
     catalog.register({ ...web, NodeMeta: { note: 'm'.repeat(255) } });
     const srv = await ask('web.service.consul', recordType.SRV);
@@ -413,7 +413,7 @@ describe('what DNS cannot hold', () => {
     expect(await ask('n1.node.consul')).toMatchObject({ code: 0, answer: { length: 1 }, additional: [] });
   });
 
-  test('of nodes: an address, a reverse name and a name server', async () => {
+  test('in a node omits its address, PTR or NS record', async () => {
     const { catalog, ask } = setUp();
     catalog.register({ Node: 'n3', Address: 'a..b' });
     catalog.register({ Node: long, Address: '10.0.0.4', Service: { Service: 'consul' } });

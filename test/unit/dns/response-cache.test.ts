@@ -1,5 +1,5 @@
-// With memory and without, clients get the same: any stream of questions and writes, asked of two responders over one
-// state, one of which remembers. PORTOLAN_FUZZ sets how many streams.
+// Tests that the cache does not change what clients see. Random sequences of queries and writes run against two
+// responders that share one state, one with a cache and one without. PORTOLAN_FUZZ sets the number of sequences.
 import packet from 'dns-packet';
 import { describe, expect, test } from 'vitest';
 import { defaultDnsOptions, type DnsOptions } from '../../../src/dns/index.ts';
@@ -22,7 +22,7 @@ import { silentMetrics } from './silent-metrics.ts';
 const quietLogger: Logger = { ...silentLogger, wants: (level) => level !== 'debug', named: () => quietLogger };
 const client = '127.0.0.1:5353';
 
-/** One state, and two that answer from it. */
+/** Creates one state store with a cached and an uncached responder. */
 function setUp(seed: number, changes: Partial<DnsOptions> = {}, logger = quietLogger) {
   const clock = new VirtualClock();
   const random = new SeededRandom(seed);
@@ -75,7 +75,7 @@ function questionFor(name: string, type: number, id = 1, udpSize = 0): Buffer {
   return writeMessage(id, 0x0100, { name: parseName(name), type, class: 1 }, sections, { compress: true, opt });
 }
 
-/** All names have the same length, so that an answer's size does not depend on whom chance has chosen. */
+/** All names have the same length, so that the size of a response does not depend on the shuffle. */
 async function register(caller: NamedCaller, node: number, service: string, status = 'passing'): Promise<void> {
   const Node = `n${node}`;
   await caller.call('Catalog.Register', {
@@ -83,7 +83,7 @@ async function register(caller: NamedCaller, node: number, service: string, stat
     Node,
     Address: `10.0.0.${node}`,
     NodeMeta: { rack: String(node) },
-    // One is reached at a host name; of several an answer would name any.
+    // Only one instance has a host name, because a response would pick a random one of several.
     Service: {
       ID: service,
       Service: service,
@@ -97,7 +97,7 @@ async function register(caller: NamedCaller, node: number, service: string, stat
 
 const textOf = (records: readonly unknown[]): string[] => records.map((record) => JSON.stringify(record)).toSorted();
 
-/** What two replies to a question must have in common whatever chance does. */
+/** Returns the parts of a response that do not depend on the shuffle. */
 function fixed(reply: Buffer): unknown {
   const { answer, additional, authority } = readReply(reply);
   const flags = packet.decode(reply).flags;
@@ -130,13 +130,13 @@ const names = [
 const streams = Number(process.env['PORTOLAN_FUZZ'] ?? 12);
 const steps = 400;
 
-describe('remembered replies', () => {
-  test(`are those that would be made, in ${streams} streams of questions and writes`, async () => {
+describe('cached responses', () => {
+  test(`match uncached responses in ${streams} random sequences of queries and writes`, async () => {
     let hits = 0;
     for (let seed = 1; seed <= streams; seed++) {
       const { clock, random, world, caller, ask, forgetful, ...rest } = setUp(seed);
       const pick = <T>(items: readonly T[]): T => items[Math.floor(random.next() * items.length)]!;
-      // Most ask the same.
+      // Most queries are for a few popular names.
       const popular = Array.from({ length: 3 }, () => [pick(names), pick(types), pick([0, 0, 1232])] as const);
       for (let step = 0; step < steps; step++) {
         const chance = random.next();
@@ -162,7 +162,7 @@ describe('remembered replies', () => {
         const made = (await forgetful.respond(question, 'udp', client))!;
         expect(reply.readUInt16BE(0), asked).toBe(id);
         expect(fixed(reply), asked).toEqual(fixed(made));
-        // Over TCP nothing is left out.
+        // The TCP response contains all possible records.
         const all = readReply((await forgetful.respond(question, 'tcp', client))!);
         const { answer, additional } = readReply(reply);
         const possible = new Set(textOf([...all.answer, ...all.additional]));
@@ -173,11 +173,11 @@ describe('remembered replies', () => {
       }
       hits += rest.hits();
     }
-    // Or nothing was compared.
+    // Without enough cache hits, the test would prove nothing.
     expect(hits / (streams * steps)).toBeGreaterThan(0.2);
   });
 
-  test('come in random order, each instance as often as the others in front', async () => {
+  test('are in random order, with each instance first about equally often', async () => {
     const { caller, ask, hits } = setUp(7);
     for (const node of [1, 2, 3, 5, 6]) await register(caller, node, 'web');
     const first = new Map<unknown, number>();
@@ -192,11 +192,11 @@ describe('remembered replies', () => {
     expect(first.size).toBe(5);
     expect(Math.min(...first.values())).toBeGreaterThan(0.13 * asked);
     expect(Math.max(...first.values())).toBeLessThan(0.27 * asked);
-    // 5 · 4 · 3 ways to give three of five.
+    // There are 5 · 4 · 3 ordered selections of three out of five.
     expect(orders.size).toBe(60);
   });
 
-  test('are never older than a write that was acknowledged', async () => {
+  test('are never older than an acknowledged write', async () => {
     const { caller, ask, hits } = setUp(3);
     const question = questionFor('web.service.consul', recordType.A);
     for (let round = 0; round < 50; round++) {
@@ -206,7 +206,7 @@ describe('remembered replies', () => {
     expect(hits()).toBeGreaterThan(1_000);
   });
 
-  test('are not those that were under way when a write came', async () => {
+  test('exclude responses that were in flight during a write', async () => {
     const { caller, ask } = setUp(4);
     const question = questionFor('web.service.consul', recordType.A);
     for (let round = 0; round < 50; round++) {
@@ -218,11 +218,11 @@ describe('remembered replies', () => {
   });
 
   test.each<[string, Partial<DnsOptions>, Logger, (world: { isOn: boolean; leads: boolean }) => void]>([
-    ['it is switched off', {}, quietLogger, (world) => (world.isOn = false)],
-    ['others have to be asked', {}, quietLogger, (world) => (world.leads = false)],
-    ['replies come from the cache of the agent', { useCache: true }, quietLogger, () => undefined],
-    ['the log has a line for each question', {}, silentLogger, () => undefined],
-  ])('are not given while %s', async (_, options, logger, change) => {
+    ['the cache is disabled', {}, quietLogger, (world) => (world.isOn = false)],
+    ['reads need another server', {}, quietLogger, (world) => (world.leads = false)],
+    ["reads go through the agent's cache", { useCache: true }, quietLogger, () => undefined],
+    ['debug logging is enabled', {}, silentLogger, () => undefined],
+  ])('are not served while %s', async (_, options, logger, change) => {
     const { caller, ask, hits, world } = setUp(5, options, logger);
     await register(caller, 1, 'web');
     change(world);
@@ -230,7 +230,7 @@ describe('remembered replies', () => {
     expect(hits()).toBe(0);
   });
 
-  test('do not grow without end', async () => {
+  test('are evicted when the cache is full', async () => {
     const { caller, ask, hits } = setUp(6);
     await register(caller, 1, 'web');
     for (let i = 0; i < 5_000; i++) await ask(questionFor(`x${i}.service.consul`, recordType.A));

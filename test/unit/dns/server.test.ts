@@ -1,4 +1,4 @@
-// Sockets: several queries a connection, idle limits, floods, and upstream resolvers that misbehave.
+// Tests the DNS server's sockets: pipelined queries, idle timeouts, floods and misbehaving upstream resolvers.
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
@@ -24,7 +24,7 @@ afterEach(async () => {
 });
 
 const host = '127.0.0.1';
-/** Longest wait for something that is sure to come (ms). */
+/** The timeout for events that are expected to happen, in ms. */
 const patienceMs = 5000;
 
 async function serve(changes: Partial<DnsOptions> = {}, clock: Clock = new SystemClock()) {
@@ -66,7 +66,7 @@ function collect(socket: Socket): Buffer[] {
   return messages;
 }
 
-/** Resolves when the connection is gone, also when it was reset. */
+/** Resolves when the connection closes, including by a reset. */
 function closed(socket: Socket): Promise<void> {
   return new Promise((resolve) => socket.on('close', () => resolve()));
 }
@@ -74,7 +74,7 @@ function closed(socket: Socket): Promise<void> {
 const codeAt = (reply: Buffer | null): number => readReply(reply!).code;
 
 describe('a TCP connection', () => {
-  test('gets its answers in order, however the bytes arrive', async () => {
+  test('gets its responses in order, even if the queries arrive byte by byte', async () => {
     const { port } = await serve();
     const socket = await open(port);
     const messages = collect(socket);
@@ -83,11 +83,11 @@ describe('a TCP connection', () => {
       socket.write(Buffer.of(byte));
       await new Promise(setImmediate);
     }
-    await waitUntil('three answers', () => messages.length === 3, patienceMs);
+    await waitUntil('three responses', () => messages.length === 3, patienceMs);
     expect(messages.map((message) => readReply(message).id)).toEqual([1, 2, 3]);
   });
 
-  test('that the client has half closed still gets its answers, then ends', async () => {
+  test('that the client has half-closed gets its responses and is then closed', async () => {
     const { port } = await serve();
     const socket = connect({ port, host, allowHalfOpen: true });
     closing.push(() => socket.destroy());
@@ -98,7 +98,7 @@ describe('a TCP connection', () => {
     expect(messages).toHaveLength(3);
   });
 
-  test('ends after 128 queries', async () => {
+  test('is closed after 128 queries', async () => {
     const { port } = await serve();
     const socket = await open(port);
     const messages = collect(socket);
@@ -107,42 +107,42 @@ describe('a TCP connection', () => {
     expect(messages).toHaveLength(128);
   });
 
-  test('ends after 2 s without a first query, and 8 s after the last', async () => {
+  test('is closed after 2 s without a first query, or 8 s after the last one', async () => {
     const clock = new VirtualClock();
     const { port } = await serve({}, clock);
     const idle = await open(port);
-    await waitUntil('the idle limit', () => clock.pendingTimers === 1, patienceMs);
+    await waitUntil('the idle timer', () => clock.pendingTimers === 1, patienceMs);
     let ended = false;
     idle.on('close', () => (ended = true));
     clock.advanceSync(1999);
     await new Promise(setImmediate);
     expect(ended).toBe(false);
     clock.advanceSync(1);
-    await waitUntil('the end', () => ended, patienceMs);
+    await waitUntil('the connection to close', () => ended, patienceMs);
 
     const used = await open(port);
     const messages = collect(used);
     used.write(framed(query('n1.node.consul')));
-    await waitUntil('the answer', () => messages.length === 1, patienceMs);
-    await waitUntil('the idle limit', () => clock.nextDueMs === clock.monotonicMs() + 8000, patienceMs);
+    await waitUntil('the response', () => messages.length === 1, patienceMs);
+    await waitUntil('the idle timer', () => clock.nextDueMs === clock.monotonicMs() + 8000, patienceMs);
     const end = closed(used);
     clock.advanceSync(8000);
     await end;
   });
 
-  test('half a query counts as none', async () => {
+  test('is closed by the idle timeout despite a partial query', async () => {
     const clock = new VirtualClock();
     const { port } = await serve({}, clock);
     const socket = await open(port);
     socket.write(framed(query('n1.node.consul')).subarray(0, 9));
-    await waitUntil('the idle limit', () => clock.pendingTimers === 1, patienceMs);
+    await waitUntil('the idle timer', () => clock.pendingTimers === 1, patienceMs);
     const end = closed(socket);
     clock.advanceSync(2000);
     await end;
   });
 });
 
-test('a megabyte of garbage on TCP and UDP changes nothing', async () => {
+test('the server still responds after a megabyte of garbage on TCP and UDP', async () => {
   const { port } = await serve();
   const random = new SeededRandom(7);
   const udp = createSocket('udp4');
@@ -161,7 +161,7 @@ test('a megabyte of garbage on TCP and UDP changes nothing', async () => {
 });
 
 describe('start', () => {
-  test('fails when an address is taken, and leaves nothing open', async () => {
+  test('fails if an address is in use, and leaves nothing open', async () => {
     const { port } = await serve();
     const { logger } = recordingLogger();
     const free = await freePort();
@@ -181,13 +181,13 @@ describe('start', () => {
     expect(await askTcp(free, query('n1.node.consul'), patienceMs)).toBeNull();
   });
 
-  test('several addresses answer', async () => {
+  test('binds an additional address', async () => {
     const { server } = await serve();
     const [second] = await server.start([{ host: '127.0.0.2', port: 0 }]);
     expect(second!.port).toBeGreaterThan(0);
   });
 
-  test.runIf(hasIpv6)('IPv6 addresses answer too', async () => {
+  test.runIf(hasIpv6)('serves queries on an IPv6 address', async () => {
     const { server } = await serve();
     const six = await server.start([{ host: '::1', port: 0 }]);
     const socket = createSocket('udp6');
@@ -198,7 +198,7 @@ describe('start', () => {
   });
 });
 
-test.runIf(hasIpv6)(':: stands for IPv4 as well, unless IPv4 addresses are named', async () => {
+test.runIf(hasIpv6)(':: also listens on IPv4, unless IPv4 addresses are listed', async () => {
   const { server } = await serve();
   const [all] = await server.start([{ host: '::', port: 0 }]);
   expect(codeAt(await askUdp(all!.port, query('n1.node.consul'), patienceMs))).toBe(0);
@@ -223,7 +223,7 @@ async function freePort(): Promise<number> {
 describe('recursors', () => {
   const answering = (name: string) => [{ name, type: 'A', answer: [`${name} 9 IN A 192.0.2.1`] }];
 
-  test('are asked with the very query, over the client’s transport', async () => {
+  test("receive the unmodified query over the client's transport", async () => {
     const upstream = await startRecursor(answering('www.example.com.'));
     closing.push(() => upstream.stop());
     const { port } = await serve({ recursors: [`${host}:${upstream.port}`] });
@@ -236,7 +236,7 @@ describe('recursors', () => {
     ]);
   });
 
-  test('that are dead, silent, or answer nonsense or something else, are passed over', async () => {
+  test('are skipped if they are down, silent, or return invalid or mismatched responses', async () => {
     const clock = new VirtualClock();
     const silent = await startRecursor([{ name: '*', silent: true }]);
     const good = await startRecursor(answering('www.example.com.'));
@@ -258,13 +258,13 @@ describe('recursors', () => {
     const ports = [await freePort(), silent.port, forging.address().port, good.port];
     const { port, lines } = await serve({ recursors: ports.map((each) => `${host}:${each}`) }, clock);
     const reply = askUdp(port, query('www.example.com'), patienceMs);
-    await waitUntil('the silent one to be asked', () => silent.asked.length === 1, patienceMs);
+    await waitUntil('a query to the silent recursor', () => silent.asked.length === 1, patienceMs);
     clock.advanceSync(2000);
     expect(readReply((await reply)!).answer).toHaveLength(1);
     expect(lines.filter((line) => line.startsWith('ERROR recurse failed'))).toHaveLength(3);
   });
 
-  test('are asked for addresses of both families when a service is a host name elsewhere', async () => {
+  test('are queried for both address families when a service has an external host name', async () => {
     const name = 'db.example.com.';
     const upstream = await startRecursor([
       { name, type: 'A', answer: [`${name} 9 IN A 192.0.2.1`] },
@@ -285,7 +285,7 @@ describe('recursors', () => {
     expect((await ask(recordType.SRV)).additional).toMatchObject([v4, v6]);
   });
 
-  test('lead to a chain that no UDP answer holds: the client is sent to TCP', async () => {
+  test('that return a CNAME chain too long for UDP cause a truncated response', async () => {
     const names = [1, 2, 3, 4, 5].map((i) => `${`${i}`.repeat(60)}.${'x'.repeat(60)}${i}.example.com.`);
     const links = names.slice(1).map((name, i) => `${names[i]} 9 IN CNAME ${name}`);
     const upstream = await startRecursor([{ name: names[0]!, answer: [...links, `${names[4]} 9 IN A 192.0.2.1`] }]);
@@ -299,7 +299,7 @@ describe('recursors', () => {
     expect(whole.answer.at(-1)).toMatchObject({ type: 'A', data: '192.0.2.1' });
   });
 
-  test('come and go with a reload; a bad one changes nothing', async () => {
+  test('can be added and removed by a reload, and an invalid one changes nothing', async () => {
     const upstream = await startRecursor(answering('www.example.com.'));
     closing.push(() => upstream.stop());
     const { server, options, port } = await serve();
@@ -315,7 +315,7 @@ describe('recursors', () => {
     expect(await ask()).toBe(5);
   });
 
-  test('are limited in number of questions at a time', async () => {
+  test('have a limit on concurrent queries', async () => {
     const silent = await startRecursor([{ name: '*', silent: true }]);
     closing.push(() => silent.stop());
     const { port, lines } = await serve({ recursors: [`${host}:${silent.port}`], recursorTimeoutMs: 60_000 });
@@ -324,7 +324,7 @@ describe('recursors', () => {
     let failed = 0;
     socket.on('message', () => failed++);
     for (let id = 0; id < 260; id++) socket.send(query('www.example.com', id), port, host);
-    await waitUntil('four refusals', () => failed === 4, patienceMs);
+    await waitUntil('four failed queries', () => failed === 4, patienceMs);
     expect(lines.filter((line) => line.includes('256 queries are already waiting'))).toHaveLength(4);
   });
 
@@ -334,12 +334,12 @@ describe('recursors', () => {
     ['fd00::1', 'fd00::1', 53],
     ['[fd00::1]:5353', 'fd00::1', 5353],
     ['[fd00::1]', 'fd00::1', 53],
-  ])('%s is asked at %s, port %i', async (text, address, port) => {
+  ])('%s is parsed as %s, port %i', async (text, address, port) => {
     expect(await resolveRecursors([text, text])).toEqual([{ host: address, port, text }]);
   });
 
   test.each(['0.0.0.0', '::', '[::]:53', '10.0.0.1:0', '10.0.0.1:99999', 'unix:///run/x', '', 'no-such-host.invalid'])(
-    '%j is refused',
+    '%j is rejected',
     async (text) => {
       await expect(resolveRecursors([text])).rejects.toThrow(`Invalid recursor address: ${text}`);
     },

@@ -1,4 +1,4 @@
-// What goes to recursors and comes back: nothing of an answer is lost on its way to the client.
+// Tests the messages to and from recursors. Forwarding must not lose any part of a response.
 import { type Answer, decode, encode } from 'dns-packet';
 import { describe, expect, test } from 'vitest';
 import { answersOf, forwarded, questionFor } from '../../../../src/dns/recursion/recursor-message.ts';
@@ -45,19 +45,19 @@ const authorities: Answer[] = [
 ];
 const whole = encode({ type: 'response', id: 7, flags: 0x0180, questions, answers, authorities });
 
-describe('an answer on its way to the client', () => {
-  test('has its names compressed when none is, and all its records', () => {
+describe('a forwarded response', () => {
+  test('is compressed if it arrived uncompressed, and keeps all its records', () => {
     const passed = forwarded(whole, query, true);
     expect(passed.length).toBeLessThan(whole.length);
     expect(decode(passed)).toEqual(decode(whole));
   });
 
-  test('stays as it is when it came compressed', () => {
+  test('is unchanged if it arrived compressed', () => {
     const compressed = forwarded(whole, query, true);
     expect(forwarded(compressed, query, true)).toBe(compressed);
   });
 
-  test('has its names in full when that is wanted', () => {
+  test('is decompressed if compression is disabled', () => {
     expect(forwarded(forwarded(whole, query, true), query, false)).toEqual(whole);
   });
 
@@ -78,13 +78,13 @@ describe('an answer on its way to the client', () => {
     expect(forwarded(answer, queryOf(asked), false)).toBe(answer);
   });
 
-  test('is passed on when it ends within a record', () => {
+  test('is unchanged if it is truncated within a record', () => {
     const cut = whole.subarray(0, -3);
     expect(forwarded(cut, query, true)).toBe(cut);
   });
 });
 
-test('damaged answers end in an error at most', () => {
+test('a corrupt response never makes forwarding throw, and decoding throws only an Error', () => {
   const random = new SeededRandom(3);
   for (let i = 0; i < 2000; i++) {
     const damaged = Buffer.from(whole.subarray(0, 12 + random.integer(whole.length - 11)));
@@ -100,7 +100,7 @@ test('damaged answers end in an error at most', () => {
   }
 });
 
-describe('the question for a host name', () => {
+describe('the query for a host name', () => {
   test.each(['db.example.test', 'bücher.example', 'under_score.example'])('%s', (text) => {
     const { packet, questionEnd } = questionFor(parseName(text), 'A', 0xbeef)!;
     expect(questionEnd).toBe(packet.length);

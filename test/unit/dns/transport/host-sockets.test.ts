@@ -1,5 +1,5 @@
-// A server at all addresses of this machine: answers come from the one that was asked. Hosts with several, and addresses
-// that come and go, are in test/interop/dns-addresses.test.ts.
+// Tests that a server on a wildcard address responds from the address that was queried. Hosts with several or changing
+// addresses are tested in test/interop/dns-addresses.test.ts.
 import { createSocket, type SocketOptions } from 'node:dgram';
 import { once } from 'node:events';
 import { afterEach, expect, test } from 'vitest';
@@ -15,7 +15,7 @@ afterEach(async () => {
   for (const close of closing.splice(0).reverse()) await close();
 });
 
-/** Sends every packet back. */
+/** Starts a listener that echoes every packet. */
 async function listen(host: string, port = 0): Promise<Listener> {
   const listener = await listenUdp(host, port, {
     clock: new SystemClock(),
@@ -28,7 +28,7 @@ async function listen(host: string, port = 0): Promise<Listener> {
   return listener;
 }
 
-/** Asks as resolvers do, over a connected socket: the kernel lets through only what comes from where it asked. */
+/** Queries over a connected socket as resolvers do, so the kernel drops responses from any other address. */
 async function ask(address: string, port: number): Promise<string> {
   const socket = createSocket(address.includes(':') ? 'udp6' : 'udp4');
   closing.push(() => socket.close());
@@ -39,19 +39,19 @@ async function ask(address: string, port: number): Promise<string> {
   return reply.toString();
 }
 
-test.runIf(process.platform === 'linux')('every loopback address answers, and at once', async () => {
+test.runIf(process.platform === 'linux')('every loopback address responds to its first query', async () => {
   const { port } = await listen('0.0.0.0');
   for (const address of ['127.0.0.1', '127.0.0.2', '127.0.1.1', '127.0.0.2']) {
     expect(await ask(address, port)).toBe('question');
   }
 });
 
-test.runIf(hasIpv6)('at :: as well', async () => {
+test.runIf(hasIpv6)('a listener on :: responds at ::1', async () => {
   const { port } = await listen('::');
   expect(await ask('::1', port)).toBe('question');
 });
 
-test('a port that somebody else would share is taken all the same', async () => {
+test('binding fails if another socket has the port, even one that allows sharing', async () => {
   const options: SocketOptions = { type: 'udp4', reuseAddr: true };
   const other = createSocket(options);
   closing.push(() => other.close());
@@ -59,7 +59,7 @@ test('a port that somebody else would share is taken all the same', async () => 
   await expect(listen('0.0.0.0', other.address().port)).rejects.toThrow('EADDRINUSE');
 });
 
-test('the kernel’s table tells which loopback address a program asks', () => {
+test('/proc/net/udp is parsed into the loopback addresses that clients are connected to', () => {
   // Port 8600 is 2198, 127.0.0.2 is 0200007F where words are little-endian.
   const word = new Uint32Array(Uint8Array.of(127, 0, 0, 2).buffer)[0]!.toString(16).toUpperCase().padStart(8, '0');
   const rest = '01 00000000:00000000 00:00000000 00000000     0        0 1234 2 0000000000000000 0';

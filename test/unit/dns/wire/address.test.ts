@@ -16,19 +16,22 @@ describe('addresses', () => {
     expect(parseAddress(addressToText(bytes))).toEqual(bytes);
   });
 
-  test.each(['', 'web.service.consul', '10.1.0', '10.1.0.256', 'fe80::1%eth0', '1:2:3'])('%j is none', (text) => {
-    expect(parseAddress(text)).toBeNull();
-  });
+  test.each(['', 'web.service.consul', '10.1.0', '10.1.0.256', 'fe80::1%eth0', '1:2:3'])(
+    '%j is not an address',
+    (text) => {
+      expect(parseAddress(text)).toBeNull();
+    },
+  );
 
   test.each([
     ['4.3.2.1.in-addr.arpa', '01020304'],
     [`${'1.'.padEnd(64, '0.')}ip6.arpa`, '1'.padStart(32, '0')],
-  ])('%s stands for %s', (name, hex) => {
+  ])('the reverse name %s is %s', (name, hex) => {
     expect(addressToHex(addressOfReverseName(name.split('.'))!)).toBe(hex);
   });
 
   test.each(['10.in-addr.arpa', 'arpa', '5.4.3.2.1.in-addr.arpa', '256.0.0.1.in-addr.arpa', '1.0.ip6.arpa', 'g'])(
-    '%s stands for none',
+    '%s is not a complete reverse name',
     (name) => {
       expect(addressOfReverseName(name.split('.'))).toBeNull();
     },

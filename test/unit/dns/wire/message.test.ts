@@ -21,7 +21,7 @@ const header = (flags: number, counts: readonly [number, number, number, number]
 };
 const question = Buffer.concat([Buffer.from(parseName('n.consul').wire), Buffer.from('00010001', 'hex')]);
 
-describe('what a packet is', () => {
+describe('parsing a packet', () => {
   test.each([
     ['11 bytes', Buffer.alloc(11)],
     ['a response', Buffer.concat([header(0x8000, [1, 0, 0, 0]), question])],
@@ -35,11 +35,11 @@ describe('what a packet is', () => {
     ['two answers', Buffer.concat([header(0x0100, [1, 2, 0, 0]), question]), 0x8101],
     ['two authority records', Buffer.concat([header(0x0100, [1, 0, 2, 0]), question]), 0x8101],
     ['three additional records', Buffer.concat([header(0x0100, [1, 0, 0, 3]), question]), 0x8101],
-    ['a cut question', Buffer.concat([header(0x0000, [1, 0, 0, 0]), question.subarray(0, -1)]), 0x8001],
-    ['a cut record', Buffer.concat([header(0x0000, [1, 0, 0, 1]), question, Buffer.of(0, 0, 41)]), 0x8001],
+    ['a truncated question', Buffer.concat([header(0x0000, [1, 0, 0, 0]), question.subarray(0, -1)]), 0x8001],
+    ['a truncated record', Buffer.concat([header(0x0000, [1, 0, 0, 1]), question, Buffer.of(0, 0, 41)]), 0x8001],
     ['a short subnet option', withOption('000800020001'), 0x8001],
     ['opcode UPDATE', Buffer.concat([header(0x2900, [1, 0, 0, 0]), question]), 0xa904],
-  ])('%s gets a bare header', (_, bytes, flags) => {
+  ])('%s gets a header-only error response', (_, bytes, flags) => {
     const received = receive(bytes);
     if (received.kind !== 'reject') throw new Error(`it is ${received.kind}`);
     expect(received.reply).toHaveLength(12);
@@ -48,7 +48,7 @@ describe('what a packet is', () => {
     expect(received.reply.subarray(4)).toEqual(Buffer.alloc(8));
   });
 
-  test('counts may promise records that are not there, and bytes behind the message are left out', () => {
+  test('header counts may exceed the records present, and trailing bytes are dropped', () => {
     const message = Buffer.concat([header(0, [1, 0, 0, 0]), question]);
     const promising = receive(Buffer.concat([header(0, [1, 1, 1, 2]), question]));
     const longer = receive(Buffer.concat([message, Buffer.from('junk')]));
@@ -57,7 +57,7 @@ describe('what a packet is', () => {
     expect(longer.query.packet).toEqual(message);
   });
 
-  test('the client subnet is read and cut to its prefix', () => {
+  test('the client subnet is parsed and masked to its prefix', () => {
     const received = receive(withOption('0008000700011500c63364'));
     if (received.kind !== 'query') throw new Error(`it is ${received.kind}`);
     expect(received.query.edns).toEqual({
@@ -87,7 +87,7 @@ const records: ResourceRecord[] = [
   ...metaRecords(target, 5, { a: 'b' }, () => undefined),
 ];
 
-describe('writing', () => {
+describe('encoding', () => {
   const write = (compress: boolean): Buffer =>
     writeMessage(
       7,
@@ -115,7 +115,7 @@ describe('writing', () => {
     expect(decoded.answers![5]).toMatchObject({ data: { mname: 'ns.consul', rname: 'hostmaster.consul', minimum: 4 } });
   });
 
-  test('names are compressed, but SRV targets only serve later names', () => {
+  test('names are compressed, except SRV targets, which later names can point to', () => {
     const message = write(true);
     // Header, question, A, SRV with its full target.
     const srvEnd = 12 + 24 + 16 + (12 + 6 + 20);
@@ -124,7 +124,7 @@ describe('writing', () => {
     expect(message.length).toBeLessThan(write(false).length);
   });
 
-  test('the size is known without writing, and not beyond the limit', () => {
+  test('messageSize returns the encoded size, or Infinity above the limit', () => {
     const asked = { name: owner, type: recordType.ANY, class: 1 };
     const sections = { answer: records, authority: [], additional: [] };
     for (const compress of [true, false]) {
@@ -134,7 +134,7 @@ describe('writing', () => {
     }
   });
 
-  test('whatever is written, an independent decoder gives it back', () => {
+  test('any message round-trips through an independent decoder', () => {
     const text = fc
       .array(fc.stringMatching(/^[a-zA-Z0-9-]{1,12}$/), { minLength: 1, maxLength: 5 })
       .map((labels) => labels.join('.'));
@@ -174,7 +174,7 @@ describe('writing', () => {
     );
   });
 
-  test('a message that does not fit 65535 bytes is refused', () => {
+  test('a message longer than 65535 bytes is rejected', () => {
     const answer = Array.from({ length: 5000 }, () => addressRecord(null, 0, Uint8Array.of(1, 2, 3, 4)));
     const asked = { name: owner, type: 1, class: 1 };
     expect(() => writeMessage(1, 0, asked, { answer, authority: [], additional: [] }, { compress: true })).toThrow(
@@ -197,7 +197,7 @@ describe('node metadata', () => {
     expect(Buffer.from(record!.head).toString('latin1')).toBe(String.fromCharCode(text.length) + text);
   });
 
-  test('a string of 255 bytes is the longest', () => {
+  test('a TXT string is limited to 255 bytes', () => {
     const omitted: string[] = [];
     const meta = { j: 'x'.repeat(253), k: 'x'.repeat(254) };
     expect(metaRecords(null, 0, meta, ({ message }) => omitted.push(message))).toHaveLength(1);

@@ -4,7 +4,7 @@ import { DnsFormatError, labelsOf, parseName, readName, rootName } from '../../.
 const wire = (hex: string): Buffer => Buffer.from(hex, 'hex');
 
 describe('names', () => {
-  test('are read with their spelling, odd bytes escaped', () => {
+  test('keep their letter case and have special bytes escaped', () => {
     const { name, end } = readName(wire('0157036f2e400261e900ff'), 0);
     expect(name.text).toBe('W.o\\.\\@.a\\233.');
     expect(end).toBe(10);
@@ -12,18 +12,18 @@ describe('names', () => {
     expect(Buffer.from(name.wire).toString('hex')).toBe('0157036f2e400261e900');
   });
 
-  test.each(['a.b.c.', 'x\\.y.z.', 'q\\007\\255.w.'])('survive text → wire → text: %s', (text) => {
+  test.each(['a.b.c.', 'x\\.y.z.', 'q\\007\\255.w.'])('round-trip from text to wire format and back: %s', (text) => {
     const name = parseName(text);
     expect(readName(name.wire, 0).name).toEqual(name);
   });
 
-  test('a missing final dot is added, also behind an escaped one', () => {
+  test('a missing final dot is added, even after an escaped dot', () => {
     expect(parseName('a.b').text).toBe('a.b.');
     expect(parseName('a\\.').text).toBe('a\\..');
     expect(parseName('.')).toBe(rootName);
   });
 
-  test('pointers are followed, and the end is behind the first one', () => {
+  test('pointers are followed, and the name ends after the first pointer', () => {
     const { name, end } = readName(wire('0161000162c000'), 3);
     expect(name.text).toBe('b.a.');
     expect(end).toBe(7);
@@ -31,13 +31,13 @@ describe('names', () => {
 
   test.each([
     ['a pointer to itself', 'c000'],
-    ['pointers in a circle', '0161c000'],
+    ['a pointer loop', '0161c000'],
     ['a label past the end', '0561'],
-    ['no end', '0161'],
+    ['a missing terminator', '0161'],
     ['half a pointer', 'c0'],
     ['an unknown label type', '4161'],
     ['256 bytes', `${'3f'.padEnd(128, '61').repeat(4)}00`],
-  ])('%s is refused', (_, hex) => {
+  ])('%s is rejected', (_, hex) => {
     expect(() => readName(wire(hex), 0)).toThrow(DnsFormatError);
   });
 
@@ -45,7 +45,7 @@ describe('names', () => {
     expect(() => parseName(text)).toThrow(DnsFormatError);
   });
 
-  test('255 bytes on the wire are the most', () => {
+  test('the maximum length is 255 bytes on the wire', () => {
     const text = `${`${'a'.repeat(63)}.`.repeat(3)}${'b'.repeat(61)}.`;
     expect(parseName(text).wire).toHaveLength(255);
     expect(() => parseName(`b${text}`)).toThrow(DnsFormatError);

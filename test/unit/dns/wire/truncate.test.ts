@@ -39,9 +39,9 @@ describe('limits', () => {
   test.each<[string, Transport, number | undefined, number, number]>([
     ['UDP without EDNS', 'udp', undefined, 3, 3],
     ['EDNS of 512 bytes counts as none', 'udp', 512, 3, 3],
-    ['at most 8, whatever is configured', 'udp', undefined, 100, 8],
-    ['a limit of 0 leaves nothing', 'udp', undefined, 0, 0],
-    ['EDNS of 513 bytes: by size', 'udp', 513, 3, 29],
+    ['at most 8 regardless of the configured limit', 'udp', undefined, 100, 8],
+    ['a limit of 0 removes all records', 'udp', undefined, 0, 0],
+    ['EDNS of 513 bytes limits by size', 'udp', 513, 3, 29],
     ['EDNS of 4096 bytes', 'udp', 4096, 3, 253],
     ['TCP', 'tcp', undefined, 3, 4000],
   ])('addresses, %s', (_, transport, udpSize, udpAnswerLimit, kept) => {
@@ -54,7 +54,7 @@ describe('limits', () => {
   test('TCP carries at most 4096 records, 1024 SRV records, and 65523 bytes', () => {
     const many = addresses(5000);
     expect(limitSections('tcp', question(recordType.A), many, plain)).toBe(true);
-    // 16 bytes a record: the size limit is the narrower one.
+    // At 16 bytes per record, the size limit is reached first.
     expect(many.answer).toHaveLength(Math.floor((65_523 - 36) / 16));
     const srv = services(1100);
     srv.additional = [];
@@ -70,17 +70,20 @@ describe('limits', () => {
     ['udp', recordType.SRV, 1232],
     ['tcp', recordType.A, undefined],
     ['tcp', recordType.SRV, undefined],
-  ])('over %s, of type %i, with EDNS of %s: more records than matter change nothing', (transport, type, udpSize) => {
-    const made = type === recordType.SRV ? services : addresses;
-    const limited = (count: number): MutableSections => {
-      const sections = made(count);
-      expect(limitSections(transport, question(type, udpSize), sections, plain)).toBe(true);
-      return sections;
-    };
-    expect(limited(recordsThatMatter(transport, question(type, udpSize), 3))).toEqual(limited(6000));
-  });
+  ])(
+    'over %s, for type %i and EDNS size %s, records beyond usefulRecordsMax do not change the result',
+    (transport, type, udpSize) => {
+      const made = type === recordType.SRV ? services : addresses;
+      const limited = (count: number): MutableSections => {
+        const sections = made(count);
+        expect(limitSections(transport, question(type, udpSize), sections, plain)).toBe(true);
+        return sections;
+      };
+      expect(limited(recordsThatMatter(transport, question(type, udpSize), 3))).toEqual(limited(6000));
+    },
+  );
 
-  test('one record stays, even when it is too long', () => {
+  test('one record is kept even if it is too long', () => {
     const sections = services(4);
     const wide = parseName(Array.from({ length: 4 }, () => 'w'.repeat(60)).join('.'));
     sections.answer = sections.answer.map(() => srvRecord(0, 1, 1, wide));
@@ -89,7 +92,7 @@ describe('limits', () => {
     expect(sections.answer).toHaveLength(1);
   });
 
-  test('what is cut takes metadata and second addresses out of ADDITIONAL, CNAMEs are followed', () => {
+  test('truncation removes metadata and extra addresses from the additional section but follows CNAMEs', () => {
     const sections = services(4, true);
     const [first] = sections.answer;
     const target = first!.names[0]!;
@@ -106,7 +109,7 @@ describe('limits', () => {
     expect(sections.additional).toEqual(expected);
   });
 
-  test('a chain of CNAMEs keeps the address at its end, unless nothing may be answered', () => {
+  test('a CNAME chain keeps its final address unless the limit is 0', () => {
     const names = ['a.example', 'b.example', 'c.example', 'd.example'].map(parseName);
     const chain = names.map((name, i) => cnameRecord(names[i - 1] ?? null, 0, name));
     const answer = [...chain, ...addresses(5).answer];
@@ -117,7 +120,7 @@ describe('limits', () => {
     expect(whole.answer).toEqual([]);
   });
 
-  test('a CNAME circle in ADDITIONAL ends', () => {
+  test('a CNAME loop in the additional section terminates', () => {
     const sections = services(2);
     const target = sections.answer[0]!.names[0]!;
     sections.additional = [cnameRecord(target, 0, target)];
@@ -125,7 +128,7 @@ describe('limits', () => {
     expect(sections.additional).toHaveLength(1);
   });
 
-  test('what fits is left alone; what is left fits', () => {
+  test('a response that fits is unchanged, and a truncated response fits', () => {
     fc.assert(
       fc.property(
         fc.nat(60),
