@@ -4,7 +4,7 @@ import packet from 'dns-packet';
 import { describe, expect, test } from 'vitest';
 import { defaultDnsOptions, type DnsOptions } from '../../../src/dns/index.ts';
 import { RecursorClient } from '../../../src/dns/recursion/recursor.ts';
-import { Responder } from '../../../src/dns/responder.ts';
+import { Responder, type ResponderDependencies } from '../../../src/dns/responder.ts';
 import { writeMessage } from '../../../src/dns/wire/message-writer.ts';
 import { recordType } from '../../../src/dns/wire/message.ts';
 import { parseName } from '../../../src/dns/wire/name.ts';
@@ -44,7 +44,7 @@ function setUp(seed: number, changes: Partial<DnsOptions> = {}, logger = quietLo
   });
   const { caller } = server;
   const options = { ...defaultDnsOptions, nodeName: 'server', datacenter: 'dc1', ...changes };
-  const responder = (memory: object, others: SeededRandom): Responder =>
+  const responder = (memory: Partial<ResponderDependencies>, others: SeededRandom): Responder =>
     new Responder(
       {
         caller,
