@@ -26,8 +26,8 @@ const client = '127.0.0.1:5353';
 function setUp(seed: number, changes: Partial<DnsOptions> = {}, logger = quietLogger) {
   const clock = new VirtualClock();
   const random = new SeededRandom(seed);
-  const world = { isOn: true, leads: true };
-  const validity = new Validity({ isOn: () => world.isOn, answersReads: () => world.leads });
+  const world = { cacheEnabled: true, leads: true };
+  const validity = new Validity({ isOn: () => world.cacheEnabled, answersReads: () => world.leads });
   const store = new StateStore(validity.clusterChanged);
   const common = { clock, metrics: silentMetrics, store };
   const server = createServer({
@@ -66,7 +66,7 @@ function setUp(seed: number, changes: Partial<DnsOptions> = {}, logger = quietLo
     if (known !== undefined) hits++;
     return known ?? (await remembering.respond(question, 'udp', client))!;
   };
-  return { clock, random, world, validity, caller, ask, forgetful, hits: () => hits };
+  return { clock, random, world, caller, ask, forgetful, hits: () => hits };
 }
 
 function questionFor(name: string, type: number, id = 1, udpSize = 0): Buffer {
@@ -217,8 +217,8 @@ describe('cached responses', () => {
     }
   });
 
-  test.each<[string, Partial<DnsOptions>, Logger, (world: { isOn: boolean; leads: boolean }) => void]>([
-    ['the cache is disabled', {}, quietLogger, (world) => (world.isOn = false)],
+  test.each<[string, Partial<DnsOptions>, Logger, (world: { cacheEnabled: boolean; leads: boolean }) => void]>([
+    ['the cache is disabled', {}, quietLogger, (world) => (world.cacheEnabled = false)],
     ['reads need another server', {}, quietLogger, (world) => (world.leads = false)],
     ["reads go through the agent's cache", { useCache: true }, quietLogger, () => undefined],
     ['debug logging is enabled', {}, silentLogger, () => undefined],
