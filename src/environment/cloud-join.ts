@@ -1,6 +1,6 @@
 /**
- * Cloud auto-join: `provider=aws tag_key=role tag_value=server` in a `retry_join` list stands for the addresses of all
- * machines with that tag, looked up at every attempt, so that no list of servers is ever out of date.
+ * Implements cloud auto-join. A `retry_join` entry such as `provider=aws tag_key=role tag_value=server` resolves to the
+ * addresses of all machines with that tag. It is resolved on every attempt, so the server list stays current.
  */
 import type { Logger } from '../interfaces/index.ts';
 import { type AwsPorts, endpointOf } from './aws/api.ts';
@@ -12,7 +12,7 @@ export interface JoinPorts extends AwsPorts {
   readonly logger: Logger;
 }
 
-/** One lookup, all its requests together, ms; longer than a retry interval it must not take. */
+/** The timeout for all requests of one lookup, in ms. It must not exceed the retry interval. */
 const lookupMs = 30_000;
 
 const addressTypes: readonly AddressType[] = ['private_v4', 'public_v4', 'public_v6'];
@@ -32,12 +32,13 @@ const awsKeys = new Set([
   'endpoint',
 ]);
 
-/** Whether an entry of `retry_join` asks a cloud. */
+/** Returns whether a `retry_join` entry is a cloud auto-join string. */
 const isProviderString = (entry: string): boolean => entry.includes('provider=');
 
 /**
- * `key=value key="with \"space\""` → map. Values with spaces, quotes or backslashes stand in double quotes, within which
- * a backslash stands for the character after it. @throws Error that says where it is wrong
+ * Parses `key=value key="with \"space\""` into a map. Values that contain spaces, quotes or backslashes must be in
+ * double quotes, where a backslash escapes the next character.
+ * @throws Error with the position of the syntax error.
  */
 export function parseProviderString(entry: string): ReadonlyMap<string, string> {
   const values = new Map<string, string>();
@@ -47,7 +48,7 @@ export function parseProviderString(entry: string): ReadonlyMap<string, string> 
     pair.lastIndex = at;
     const match = pair.exec(entry);
     if (match === null) {
-      // No excerpt: the text may be the middle of a secret.
+      // The message does not quote the input, which may be part of a secret.
       throw new Error(
         `discover: the join string is not key=value at character ${at + 1}; values with spaces, quotes or backslashes need double quotes`,
       );
@@ -62,10 +63,10 @@ export function parseProviderString(entry: string): ReadonlyMap<string, string> 
 }
 
 /**
- * The addresses that an entry of `retry_join` stands for: itself, or what the cloud says. IP addresses without port,
- * IPv6 without brackets; none when nothing carries the tag (yet).
+ * Resolves a `retry_join` entry. A plain address is returned unchanged. A provider string resolves to IP addresses
+ * without ports or IPv6 brackets, or to an empty list if no machine has the tag yet.
  *
- * @throws Error with what to set, never with a secret
+ * @throws Error that explains what to set. The message never contains a secret.
  */
 export async function resolveJoinAddresses(
   entry: string,
@@ -131,7 +132,7 @@ function givenCredentials(values: ReadonlyMap<string, string>): FoundCredentials
   return { credentials: { accessKeyId, secretAccessKey }, source: 'join string' };
 }
 
-/** As the original does, another value is taken for the default. */
+/** An unknown value falls back to the default, as in Consul. */
 function addressType(text: string | undefined, logger: Logger): AddressType {
   const type = addressTypes.find((each) => each === text);
   if (type === undefined && text !== undefined) {

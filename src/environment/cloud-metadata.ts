@@ -1,7 +1,6 @@
 /**
- * The metadata services of EC2, GCE and Azure (rungs 6-9). All live at one link-local address and differ by headers, so
- * asking is cheap where one of them is there and a silent time-out where none is. Which one is there is usually written
- * in the firmware's tables.
+ * Queries the metadata services of EC2, GCE and Azure. They share one link-local address and differ in their headers. A
+ * request is fast if a service is present and times out otherwise. The firmware tables usually identify the provider.
  */
 import { isIP } from 'node:net';
 import { openEc2Metadata } from './aws/ec2-metadata.ts';
@@ -9,10 +8,13 @@ import { absent, type CloudFacts, type CloudHint, type Finding, found } from './
 import { type HttpRequest, type ProbePorts, within } from './probe-deps.ts';
 
 const base = 'http://169.254.169.254';
-/** One exchange; the whole chain of EC2 (token, address, address without token) ends with the probes' total. */
+/**
+ * The timeout of one request. The full EC2 sequence (token, address, address without token) is limited by the total
+ * probe timeout.
+ */
 const exchangeMs = 700;
 
-/** Reads who made the machine: `/sys/class/dmi/id/*` (Nitro, GCE, Azure) and `/sys/hypervisor/uuid` (Xen). */
+/** Detects the machine's vendor from `/sys/class/dmi/id/*` (Nitro, GCE, Azure) and `/sys/hypervisor/uuid` (Xen). */
 export async function cloudHints(
   readFile: ProbePorts['readFile'],
   variables: Readonly<Record<string, string>>,
@@ -35,7 +37,7 @@ export interface CloudAnswer {
   readonly tokenTimedOut: boolean;
 }
 
-/** Asks all of `providers` at once; the first in the order aws, gce, azure that has an address is taken. */
+/** Queries all `providers` in parallel and returns the first address in the order aws, gce, azure. */
 export async function askClouds(
   ports: ProbePorts,
   providers: readonly CloudHint[],
@@ -71,7 +73,10 @@ function exchange(
   );
 }
 
-/** The body as an address. @throws Error with what came instead. */
+/**
+ * Parses the response body as an IP address.
+ * @throws Error that describes the unexpected response.
+ */
 function addressOf({ status, body }: { readonly status: number; readonly body: string }): string {
   const address = body.trim();
   if (status !== 200) throw new Error(`answered ${status}`);

@@ -1,15 +1,15 @@
 /**
- * "Am I in a container, and which one?". No single sign is reliable: a private cgroup namespace hides the id in one
- * file, `--hostname` in another. So every source gives a candidate, in the order of trust, and the Engine confirms the
- * first that it knows.
+ * Detects whether this process runs in a container and finds the container's ID. No single source is reliable: a
+ * private cgroup namespace hides the ID in one file, and `--hostname` hides it in another. Each source therefore
+ * provides a candidate, in priority order, and the first candidate that the engine recognizes is used.
  */
 import type { ContainerFacts, ContainerIdCandidate } from './environment-facts.ts';
 
-/** Texts of the files, undefined where the file does not exist. */
+/** The contents of the files. A value is undefined if the file does not exist. */
 export interface ContainerFiles {
   readonly dockerenvExists: boolean;
   readonly containerenvExists: boolean;
-  /** `/proc/self/cgroup`; never pid 1's, which is the host's under `--pid host`. */
+  /** `/proc/self/cgroup`. The file of PID 1 is not used, because it describes the host under `--pid host`. */
   readonly cgroup: string | undefined;
   /** `/proc/self/mountinfo`. */
   readonly mountinfo: string | undefined;
@@ -19,7 +19,10 @@ export interface ContainerFiles {
 
 const fullId = /[0-9a-f]{64}/g;
 
-/** The last 64 hexadecimal digits of any line: `/docker/<id>`, `docker-<id>.scope`, `/ecs/<task>/<id>`, … */
+/**
+ * Returns the last 64-digit hexadecimal ID in the first line that has one: `/docker/<id>`, `docker-<id>.scope`,
+ * `/ecs/<task>/<id>`, …
+ */
 export function containerIdFromCgroup(cgroup: string): string | undefined {
   for (const line of cgroup.split('\n')) {
     const id = line.match(fullId)?.at(-1);
@@ -29,8 +32,8 @@ export function containerIdFromCgroup(cgroup: string): string | undefined {
 }
 
 /**
- * The id in the source of the mounts on `/etc/hostname`, `/etc/hosts`, `/etc/resolv.conf`. In `container:` mode it is
- * the network owner's: right for ports and addresses, wrong for exec.
+ * Returns the ID in the source path of the mounts on `/etc/hostname`, `/etc/hosts` and `/etc/resolv.conf`. In
+ * `container:` mode this is the network owner's ID, which is correct for ports and addresses but not for exec.
  */
 export function containerIdFromMountinfo(mountinfo: string): string | undefined {
   for (const line of mountinfo.split('\n')) {
@@ -42,13 +45,13 @@ export function containerIdFromMountinfo(mountinfo: string): string | undefined 
   return undefined;
 }
 
-/** Docker names a host after the first 12 digits of the id. */
+/** Docker's default host name is the first 12 digits of the container ID. */
 function shortId(name: string | undefined): string | undefined {
   const trimmed = name?.trim() ?? '';
   return /^[0-9a-f]{12}$/.test(trimmed) ? trimmed : undefined;
 }
 
-/** Weighs the signs. `hostname` is the kernel's name of the host. */
+/** Combines the evidence from all sources. `hostname` is the host name that the kernel reports. */
 export function identifyContainer(
   files: ContainerFiles,
   variables: Readonly<Record<string, string>>,
@@ -76,7 +79,8 @@ export function identifyContainer(
   if (files.mountinfo !== undefined && hasOverlayRoot(files.mountinfo))
     evidence.push('the root file system is an overlay');
 
-  // A host name of 12 hexadecimal digits alone proves nothing, but within a container it is a good candidate.
+  // A host name of 12 hexadecimal digits does not prove that this is a container, but inside a container it is a good
+  // candidate.
   if (evidence.length > 0 || certain > 0) {
     add(shortId(hostname), 'host name');
     add(shortId(variables['HOSTNAME']), 'variable HOSTNAME');

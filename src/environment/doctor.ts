@@ -1,7 +1,6 @@
 /**
- * `portolan doctor`: everything the agent can find out about where it runs, on one page, with a fix beside each thing
- * that will not work. It uses the same probes and the same decision as the agent's start, so what it prints is what
- * the agent does.
+ * Implements `portolan doctor`, which reports the agent's environment on one page and suggests a fix for each problem.
+ * It uses the same probes and decisions as agent startup, so the report matches the agent's behaviour.
  */
 import { type AdvertiseDecision, type AdvertiseSettings, decideAdvertise } from './address/advertise.ts';
 import type { Rung } from './address/candidates.ts';
@@ -24,9 +23,9 @@ const fileDescriptorsWanted = 4096;
 export interface DoctorSettings {
   readonly advertise: AdvertiseSettings;
   readonly metadata: 'auto' | 'always' | 'never';
-  /** Addresses in the pool, as the agent here tells them; not given when none answers. */
+  /** The member addresses that the local agent reports. Omitted if no local agent responds. */
   readonly pool?: { readonly agent: string; readonly members: readonly string[] };
-  /** Lines for the top, such as `['Portolan', '0.1.0']` and `['Node', 'v20.19.0']`. */
+  /** The first lines of the report, such as `['Portolan', '0.1.0']` and `['Node', 'v20.19.0']`. */
   readonly versions: readonly (readonly [name: string, version: string])[];
 }
 
@@ -35,10 +34,10 @@ export interface DoctorReport {
   readonly facts: EnvironmentFacts;
   readonly network: NetworkModeVerdict;
   readonly advertise: AdvertiseDecision;
-  /** Of what the host publishes. */
+  /** The address of the host's published ports. */
   readonly hostAddress: HostAddressDecision;
   readonly pool: NonNullable<DoctorSettings['pool']> | null;
-  /** Null when not behind NAT, or when nobody knows the published ports. */
+  /** Null if the agent is not behind NAT or the published ports are unknown. */
   readonly ports: readonly PortCheck[] | null;
   readonly cgroup: { readonly version: 1 | 2 | null; readonly memoryMaxBytes: number | null };
   readonly dns: { readonly nameservers: readonly string[]; readonly search: readonly string[] };
@@ -47,7 +46,7 @@ export interface DoctorReport {
   readonly warnings: readonly EnvironmentWarning[];
 }
 
-/** Looks at everything; gives a loaded engine its time, and never rejects. */
+/** Runs every probe, with a timeout long enough for a busy engine. Never rejects. */
 export async function collectDoctorReport(ports: ProbePorts, settings: DoctorSettings): Promise<DoctorReport> {
   const [facts, cgroup, resolvConf, limits] = await Promise.all([
     collectFacts(ports, {
@@ -93,7 +92,7 @@ export async function collectDoctorReport(ports: ProbePorts, settings: DoctorSet
   };
 }
 
-/** The agent answers, and everybody it knows is on this host. */
+/** Returns whether a local agent responds and all members of its pool are on this host. */
 function isAlone(pool: DoctorSettings['pool'], facts: EnvironmentFacts): boolean {
   return pool !== undefined && onOtherHosts(pool.members, facts).length === 0;
 }
@@ -108,7 +107,7 @@ async function readCgroup(readFile: ProbePorts['readFile']): Promise<DoctorRepor
   );
   const version = v2 !== undefined ? 2 : v1Limit !== undefined ? 1 : null;
   const limit = Number((v2 !== undefined ? max : v1Limit)?.trim() ?? 'max');
-  // Version 1 says "no limit" with a number near 2^63.
+  // cgroup v1 represents "no limit" as a number near 2^63.
   return { version, memoryMaxBytes: Number.isSafeInteger(limit) ? limit : null };
 }
 
@@ -127,13 +126,13 @@ function parseOpenFiles(text: string): DoctorReport['fileDescriptors'] {
   return { soft: count(soft), hard: count(hard) };
 }
 
-/** Without an engine nothing is published, and the warning is about that. */
+/** Returns no warning while the engine is unreachable, because `engineWarnings` reports that. */
 function missingWarnings({ missing }: HostAddressDecision): EnvironmentWarning[] {
   if (missing === undefined || missing.waits) return [];
   return [{ text: `published ports are not registered: ${missing.reason}`, fix: missing.hint }];
 }
 
-/** The engine's own errors say cause and remedy together (platform/docker/dockerode-engine.ts). */
+/** The engine client's error messages already contain the cause and the fix. */
 function engineWarnings({ docker }: EnvironmentFacts): EnvironmentWarning[] {
   if (docker.state !== 'absent') return [];
   return docker.silent
@@ -163,7 +162,7 @@ function descriptorWarnings(soft: number | null): EnvironmentWarning[] {
   ];
 }
 
-/** The report for a person (`table`) or a program (`json`). */
+/** Formats the report as text (`table`) or as JSON (`json`). */
 export function formatDoctor(
   report: DoctorReport,
   options: { readonly color: boolean; readonly format: 'table' | 'json' },
@@ -226,7 +225,7 @@ export function formatDoctor(
 
   const { hostAddress } = report;
   const published = hostAddress.ipv4 ?? hostAddress.ipv6 ?? 'none';
-  // On a host, and with -advertise, the two are one.
+  // On a host, or with -advertise, both addresses are the same.
   if (published !== advertise.address) {
     const inside = hostAddress.reach === 'this-host' ? ' (for this host and its containers)' : '';
     blocks.push([title(`Address of published ports: ${published}${inside}`), ...rungTable(hostAddress.rungs)]);
@@ -257,7 +256,7 @@ export function formatDoctor(
   return `${blocks.map((lines) => lines.join('\n')).join('\n\n')}\n`;
 }
 
-/** Columns wide enough for their longest cell, the last one ragged. */
+/** Pads every column except the last to the width of its longest cell. */
 function table(rows: readonly (readonly string[])[], marks?: readonly string[]): string[] {
   const columns = Math.max(0, ...rows.map((row) => row.length));
   const widths = Array.from({ length: columns }, (_, column) =>

@@ -1,13 +1,16 @@
 /**
- * What was found out about the world around the agent, as plain data. Probes fill it in, the decisions read it: so
- * every environment, the ones we cannot rent included, is a test case.
+ * Describes the agent's environment as plain data. The probes produce these facts and the decision functions read them,
+ * so any environment can be tested without access to it.
  */
 import type { InterfaceAddress } from '../model/index.ts';
 
-/** Outcome of asking one source. `skipped` means it was not asked, because the answer could not have mattered. */
+/**
+ * The result of querying one source. `skipped` means that the source was not queried because it could not affect the
+ * decision.
+ */
 export type Finding<T> =
   | { readonly state: 'found'; readonly value: T }
-  /** `silent`: there was no answer in time, which proves nothing. */
+  /** `silent` means that the query timed out, so the source may still exist. */
   | { readonly state: 'absent'; readonly why: string; readonly silent?: true }
   | { readonly state: 'skipped'; readonly why: string };
 
@@ -15,7 +18,7 @@ export const found = <T>(value: T): Finding<T> => ({ state: 'found', value });
 export const absent = (why: string): Finding<never> => ({ state: 'absent', why });
 export const skipped = (why: string): Finding<never> => ({ state: 'skipped', why });
 
-/** One way from a host port to a port of this container. */
+/** A binding from a host port to a port of this container. */
 export interface PublishedPort {
   readonly containerPort: number;
   readonly protocol: 'tcp' | 'udp';
@@ -24,7 +27,7 @@ export interface PublishedPort {
   readonly hostPort: number;
 }
 
-/** A possible id of the own container and where it was read. */
+/** A possible ID of this container and its source. */
 export interface ContainerIdCandidate {
   readonly id: string;
   readonly source: string;
@@ -32,40 +35,40 @@ export interface ContainerIdCandidate {
 
 export interface ContainerFacts {
   readonly inContainer: boolean;
-  /** What says so, for people: `/.dockerenv exists`. */
+  /** Human-readable evidence, such as `/.dockerenv exists`. */
   readonly evidence: readonly string[];
   readonly candidates: readonly ContainerIdCandidate[];
 }
 
-/** Where the network namespace stands in the world. */
+/** How this network namespace is connected to other hosts. */
 export type NetworkMode =
-  /** Not in a container, or a container with the host's network. */
+  /** `host` means that the process is not in a container, or that the container uses the host's network. */
   'host' | 'bridge' | 'user-bridge' | 'overlay' | 'macvlan' | 'awsvpc' | 'pod' | 'none' | 'unknown';
 
-/** A network of this container, as far as the Engine tells. */
+/** A network of this container, as reported by the engine. */
 export interface ContainerNetwork {
   readonly name: string;
-  /** Of this container in it; empty when it has none of that family. */
+  /** The container's IPv4 address on the network, or empty if it has none. */
   readonly address: string;
-  /** `bridge`, `macvlan`, …; empty when the Engine does not say. */
+  /** `bridge`, `macvlan`, etc., or empty if the engine does not report the driver. */
   readonly driver: string;
-  /** Of a bridge it is the host itself, of macvlan a router of the LAN; empty without one. */
+  /** The host for a bridge, a LAN router for macvlan, or empty if the network has no gateway. */
   readonly gateway: string;
   readonly gatewayV6: string;
 }
 
-/** The Engine's word about the container whose network this process has. */
+/** The engine's information about itself and about the container whose network this process uses. */
 export interface DockerFacts {
   readonly endpoint: string;
   readonly version: string;
   readonly apiVersion: string;
-  /** Its networks are hidden in a namespace of its own: addresses in there are nothing to anybody outside. */
+  /** A rootless engine keeps its networks in a separate namespace, so their addresses are unreachable from outside. */
   readonly rootless: boolean;
-  /** It runs in a virtual machine that the computer's user does not see, as Docker Desktop's does. */
+  /** The engine runs in a hidden virtual machine, as with Docker Desktop. */
   readonly desktop: boolean;
   /** `Swarm.NodeAddr`, empty outside a swarm. */
   readonly swarmAddress: string;
-  /** Null when none of the candidates is known to this engine. */
+  /** Null if the engine recognizes none of the candidate IDs. */
   readonly container: {
     readonly id: string;
     readonly name: string;
@@ -73,14 +76,14 @@ export interface DockerFacts {
     /** `HostConfig.NetworkMode` of the container that owns the network. */
     readonly networkMode: string;
     readonly networks: readonly ContainerNetwork[];
-    /** It has an address of its own on the LAN, and published ports mean nothing (macvlan, ipvlan). */
+    /** The container has its own LAN address, and published ports have no effect (macvlan, ipvlan). */
     readonly publishIgnored: boolean;
     readonly isSwarmTask: boolean;
     readonly publishedPorts: readonly PublishedPort[];
   } | null;
 }
 
-/** The ECS metadata file, as far as we use it. */
+/** The fields of the ECS metadata file that Portolan uses. */
 export interface EcsFileFacts {
   readonly containerId: string | undefined;
   readonly hostPrivateAddress: string | undefined;
@@ -103,22 +106,22 @@ export interface EcsTaskFacts {
 export interface CloudFacts {
   readonly provider: 'aws' | 'gce' | 'azure';
   readonly address: string;
-  /** How it was asked, `EC2 instance metadata v2`. */
+  /** The service that provided the address, such as `EC2 instance metadata v2`. */
   readonly via: string;
 }
 
-/** Which metadata service may be there, judged by files that cost nothing to read. */
+/** A provider whose metadata service may be present, according to local files. */
 export type CloudHint = 'aws' | 'gce' | 'azure';
 
 export interface EnvironmentFacts {
   readonly interfaces: readonly InterfaceAddress[];
-  /** Names of all interfaces, those without address too (`/proc/net/dev`). */
+  /** The names of all interfaces, including those without an address (`/proc/net/dev`). */
   readonly interfaceNames: readonly string[];
-  /** Names of the bridges that have no port towards other hosts, apart from those that are known by name. */
+  /** The names of bridges that have no uplink to other hosts, excluding those that are recognized by name. */
   readonly isolatedBridges: readonly string[];
-  /** Interface of the IPv4 default route; null without one. */
+  /** The interface of the IPv4 default route, or null if there is none. */
   readonly defaultInterface: string | null;
-  /** The environment variables that matter (see `relevantVariables`), those that are set and not empty. */
+  /** The variables from `relevantVariables` that are set and not empty. */
   readonly variables: Readonly<Record<string, string>>;
   readonly container: ContainerFacts;
   readonly cloudHints: readonly CloudHint[];
@@ -126,11 +129,11 @@ export interface EnvironmentFacts {
   readonly ecsFile: Finding<EcsFileFacts>;
   readonly ecsTask: Finding<EcsTaskFacts>;
   readonly cloud: Finding<CloudFacts>;
-  /** The metadata token answer did not come: it dies at the bridge when the hop limit is 1 (hop-limit trap). */
+  /** The metadata token request timed out. With a hop limit of 1, the container bridge drops the response. */
   readonly metadataTokenTimedOut: boolean;
 }
 
-/** Variables a decision may read; nothing else of the process environment is looked at or shown. */
+/** The only environment variables that decisions may read and reports may show. */
 export const relevantVariables = [
   'PORTOLAN_ADVERTISE_ADDR',
   'HOST_IP',

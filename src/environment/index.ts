@@ -1,4 +1,4 @@
-/** The door: what is around us, and which address others shall use. */
+/** The public interface of environment detection and address selection. */
 export { isLoopback } from './address/ip.ts';
 export {
   type AdvertiseDecision,

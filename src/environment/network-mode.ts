@@ -1,7 +1,7 @@
 /**
- * Which kind of network this process stands in. The Engine knows; where there is no socket, the interfaces tell: a
- * bridge container sees nothing but `lo` and `eth0` with an address of Docker's pools, a container with the host's
- * network sees the bridges themselves.
+ * Detects the network mode of this process. The engine is the preferred source. Without its socket, the mode is
+ * inferred from the interfaces: a bridge container has only `lo` and an `eth0` with an address from Docker's pools,
+ * while a container on the host network also sees the bridges.
  */
 import type { InterfaceAddress } from '../model/index.ts';
 import { inNetwork } from './address/ip.ts';
@@ -22,16 +22,18 @@ export interface NetworkModeVerdict {
   readonly why: string;
 }
 
-/** Modes in which the own interface's address cannot be reached from other hosts. */
+/** Returns whether other hosts cannot reach the address of this process's interface in the given mode. */
 export function isBehindNat(mode: NetworkMode): boolean {
   return mode === 'bridge' || mode === 'user-bridge' || mode === 'unknown';
 }
 
-/** What a bridge, a virtual pair or another container network is called on a host. */
+/** Matches the names that bridges, veth pairs and other container interfaces have on a host. */
 const hostOnlyInterface =
   /^(docker\d+|br-[0-9a-f]{12}|veth|cni|podman\d|docker_gwbridge|virbr|cali|flannel|ecs-bridge)/;
 
-/** Whether an interface leads from a host to its containers or machines, and nowhere else. */
+/**
+ * Returns whether the interface name indicates a link that connects a host only to its containers or virtual machines.
+ */
 export const isInward = (name: string): boolean => hostOnlyInterface.test(name);
 
 export function detectNetworkMode(facts: EnvironmentFacts): NetworkModeVerdict {

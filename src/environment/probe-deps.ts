@@ -1,8 +1,8 @@
 import { type Clock, type DockerEngine, sleep } from '../interfaces/index.ts';
-/** What the probes need of this machine, and the one way they bound their waiting. */
+/** Defines the dependencies of the probes and their shared timeout helper. */
 import type { InterfaceAddress } from '../model/index.ts';
 
-/** One HTTP exchange without proxy; rejects when there is no answer or `signal` aborts. */
+/** Sends one HTTP request without a proxy. Rejects if there is no response or `signal` aborts. */
 export type HttpRequest = (request: {
   readonly method: 'GET' | 'PUT' | 'POST';
   readonly url: string;
@@ -11,18 +11,18 @@ export type HttpRequest = (request: {
   readonly signal: AbortSignal;
 }) => Promise<{
   readonly status: number;
-  /** Names in lower case. */
+  /** Header names are in lower case. */
   readonly headers: Readonly<Record<string, string | undefined>>;
   readonly body: string;
 }>;
 
 export interface ProbePorts {
   readonly clock: Clock;
-  /** Text of a file; undefined when it is missing or unreadable. */
+  /** Returns the text of a file, or undefined if it is missing or unreadable. */
   readonly readFile: (path: string) => Promise<string | undefined>;
   readonly fileExists: (path: string) => Promise<boolean>;
   readonly http: HttpRequest;
-  /** Null where no engine is configured. */
+  /** Null if no engine is configured. */
   readonly docker: DockerEngine | null;
   readonly interfaces: () => readonly InterfaceAddress[];
   readonly hostname: () => string;
@@ -30,10 +30,13 @@ export interface ProbePorts {
   readonly variables: Readonly<Record<string, string | undefined>>;
 }
 
-/** Nobody answered in time; who asks again may be answered. */
+/** A probe timed out. A retry may succeed. */
 export class NoAnswerError extends Error {}
 
-/** Runs `work` with a signal that aborts at `limitMs` or with `outer`, and rejects then even if `work` does not heed it. */
+/**
+ * Runs `work` with a signal that aborts after `limitMs` or when `outer` aborts. Rejects at that point even if `work`
+ * ignores the signal.
+ */
 export async function within<T>(
   clock: Clock,
   limitMs: number,

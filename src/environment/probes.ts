@@ -1,8 +1,9 @@
 /**
- * Asks the world. First what costs nothing (files, interfaces); with that it is known which further sources could
- * change the decision, and only those are asked, all at once, each with a limit of its own and all under one. Outside
- * containers, and where an address is configured, nothing is asked: the usual start does not wait. Metadata services
- * are asked only on hardware that says it is a cloud's, because elsewhere 169.254.169.254 is a silent time-out.
+ * Collects the environment facts. Local files and interfaces are read first, and they determine which other sources
+ * could affect the decision. Only those sources are queried, in parallel, with individual timeouts and a total timeout.
+ * Outside a container, or if an address is configured, nothing is queried, so a normal startup does not wait. Metadata
+ * services are queried only if the hardware identifies a cloud provider, because requests to 169.254.169.254 time out
+ * elsewhere.
  */
 import { type ContainerInspect, type DockerEngine, EngineError } from '../interfaces/index.ts';
 import { findIsolatedBridges } from './address/container-bridges.ts';
@@ -27,27 +28,36 @@ import { detectNetworkMode, isBehindNat } from './network-mode.ts';
 import { NoAnswerError, type ProbePorts, within } from './probe-deps.ts';
 
 export interface CollectOptions {
-  /** The agent's own address is configured already: for it nothing beyond this process is looked at. */
+  /** The advertise address is already configured, so no external source is queried for it. */
   readonly decided: boolean;
-  /** Given when the address of what the host publishes is asked for too; settings may decide it as well. */
+  /** Set if the host address of published ports is also needed. These settings may already determine it. */
   readonly hostAddress?: HostAddressSettings;
-  /** Ask the metadata services of clouds: where the hardware says so, always, or never. */
+  /** When to query cloud metadata services: if the hardware identifies a provider, always, or never. */
   readonly metadata: 'auto' | 'always' | 'never';
-  /** Ask every source, though it cannot change the decision; for `portolan doctor`. */
+  /** Queries every source, even if it cannot affect the decision. `portolan doctor` uses this. */
   readonly thorough?: boolean;
-  /** Give a loaded engine its time, for who does not hold up a start. */
+  /** Uses a longer timeout for a busy engine. This is for callers that do not block startup. */
   readonly patient?: boolean;
   readonly gossipPort: number;
 }
 
-/** All probes together end by then, ms; start-up never waits longer. */
+/** The total timeout of all probes, in ms. Startup never waits longer. */
 export const probesTotalMs = 1500;
-/** The Engine answers from memory over a local socket; what takes longer is loaded or stuck, and a start goes on. */
+/**
+ * The engine timeout, in ms. The engine responds from memory over a local socket, so a slower engine is busy or stuck
+ * and startup continues without it.
+ */
 const dockerMs = 800;
-/** The same for the patient: an engine that starts fifty containers has been seen to take some seconds, ms. */
+/**
+ * The engine timeout with `patient`, in ms. An engine that was starting fifty containers took several seconds to
+ * respond.
+ */
 const patientMs = 10_000;
 
-/** Collects within `probesTotalMs` unless patient; never rejects, a source that fails is an absent finding with its reason. */
+/**
+ * Collects the facts within `probesTotalMs`, unless `patient` is set. Never rejects: a failed source becomes an
+ * `absent` finding with the reason.
+ */
 export async function collectFacts(ports: ProbePorts, options: CollectOptions): Promise<EnvironmentFacts> {
   const total = new AbortController();
   const limitMs = options.patient === true ? patientMs + probesTotalMs : probesTotalMs;
@@ -62,7 +72,8 @@ export async function collectFacts(ports: ProbePorts, options: CollectOptions): 
 
 async function collect(ports: ProbePorts, options: CollectOptions, total: AbortController): Promise<EnvironmentFacts> {
   const variables = pickVariables(ports.variables);
-  // Read first: a bridge that is created in the meantime must not have an address here without being recognized below.
+  // The interfaces are read first. Otherwise, a bridge created in between could have an address here without being
+  // recognized as a bridge below.
   const interfaces = ports.interfaces();
   const [container, interfaceNames, defaultInterface, hints] = await Promise.all([
     findContainer(ports, variables),
@@ -90,7 +101,8 @@ async function collect(ports: ProbePorts, options: CollectOptions, total: AbortC
     (options.hostAddress !== undefined && !isHostAddressGiven(decideHostAddress(facts, options.hostAddress)));
   if (options.thorough !== true && (!isOpen || !container.inContainer)) return facts;
 
-  // The clouds are asked at the same time as the neighbours, and given up when the neighbours' answers suffice.
+  // Cloud metadata is queried in parallel with the engine and ECS, and the query is aborted if their results are
+  // sufficient.
   const cloudAbort = new AbortController();
   const cloudSignal = AbortSignal.any([total.signal, cloudAbort.signal]);
   const clouds =
@@ -119,7 +131,7 @@ async function collect(ports: ProbePorts, options: CollectOptions, total: AbortC
   return { ...facts, cloud, metadataTokenTimedOut: tokenTimedOut };
 }
 
-/** A rung above already answers, or the host's address would be useless. */
+/** Returns false if a higher-priority source has provided the address, or if the host's address would not be usable. */
 function cloudCanMatter(facts: EnvironmentFacts, { gossipPort, hostAddress }: CollectOptions): boolean {
   const { mode } = detectNetworkMode(facts);
   if (hostAddress === undefined ? !isBehindNat(mode) : mode === 'host') return false;
@@ -157,18 +169,18 @@ async function findContainer(ports: ProbePorts, variables: Readonly<Record<strin
   );
 }
 
-/** Names in `/proc/net/dev`, which lists interfaces without address too. */
+/** Returns the names in `/proc/net/dev`, which also lists interfaces without an address. */
 export function interfaceNamesOf(text: string): readonly string[] {
   return [...text.matchAll(/^\s*([^\s:|]+):/gm)].map((match) => match[1]!);
 }
 
-/** Interface of the default route with the lowest metric in `/proc/net/route`; null without one. */
+/** Returns the interface of the default route with the lowest metric in `/proc/net/route`, or null if there is none. */
 export function defaultRouteInterface(text: string): string | null {
   const routes = text
     .split('\n')
     .slice(1)
     .map((line) => line.trim().split(/\s+/))
-    // Destination and mask all zero, and the flag "up".
+    // A default route has a zero destination and mask. Flag 1 means that the route is up.
     .filter(
       (fields) =>
         fields[1] === '00000000' && fields[7] === '00000000' && (Number.parseInt(fields[3] ?? '', 16) & 1) === 1,
@@ -230,7 +242,7 @@ async function inspectFirst(
   return undefined;
 }
 
-/** Network name → driver; without those that the engine, or a proxy before it, does not tell of. */
+/** Maps network names to drivers. The driver is empty if the engine or a socket proxy rejects the request. */
 async function driversOf(
   docker: DockerEngine,
   { NetworkSettings }: ContainerInspect,
@@ -250,7 +262,7 @@ async function driversOf(
   return new Map(drivers);
 }
 
-/** Networks that put a container on the LAN beside its host. */
+/** The network drivers that attach a container directly to the host's LAN. */
 const lanDrivers: readonly string[] = ['macvlan', 'ipvlan'];
 
 function containerDocument(
@@ -275,7 +287,7 @@ function containerDocument(
     networks,
     publishIgnored: first?.driver
       ? lanDrivers.includes(first.driver)
-      : // Exposed ports of which none is in effect are the only sign left.
+      : // Without a driver, the only evidence is that ports are exposed but none is in effect.
         Object.keys(inspect.Config?.ExposedPorts ?? {}).length > 0 && Object.keys(effective).length === 0,
     isSwarmTask: inspect.Config?.Labels?.['com.docker.swarm.task.id'] !== undefined,
     publishedPorts: Object.entries(effective).flatMap(([port, bindings]) => portBindings(port, bindings ?? [])),

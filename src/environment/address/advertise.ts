@@ -1,11 +1,11 @@
 /**
- * Which address others shall use for this agent: a ladder of places to look at, as a function of the facts. First rung
- * that gives a usable address wins; every rung says what it saw, so that `portolan doctor` and the log can tell why. An
- * explicit setting is never second-guessed, only warned about.
+ * Chooses the address that other agents use to reach this agent. The sources are evaluated in priority order, and the
+ * first usable address is chosen. Every source records its result, so that `portolan doctor` and the log can explain
+ * the choice. An explicit setting can cause a warning but is never overridden.
  *
- * One refinement: addresses of the host (metadata services, swarm) are worth something only when the gossip port leads
- * from the host into this container. When it is known that it does not (a compose cluster on one box), the container's
- * own address is the right one, because the peers are its neighbours.
+ * Host addresses (from metadata services or swarm) are useful only if the host publishes the gossip port of this
+ * container. If the port is known to be unpublished, as in a Compose cluster on one host, the container's address is
+ * chosen because the peers are on the same container network.
  */
 import { isIP } from 'node:net';
 import { hopLimitFix } from '../aws/ec2-metadata.ts';
@@ -17,23 +17,23 @@ import { isUnspecified } from './ip.ts';
 import { type AgentPorts, checkPublishedPorts, type EnvironmentWarning, publishedPorts } from './published-ports.ts';
 
 export interface AdvertiseSettings {
-  /** `advertise_addr`, templates expanded; null when not set. */
+  /** `advertise_addr` with its templates expanded, or null if it is not set. */
   readonly advertiseAddr: string | null;
-  /** `bind_addr`, expanded; `0.0.0.0` and `::` leave the choice open, and say of which family. */
+  /** `bind_addr` with its templates expanded. `0.0.0.0` and `::` select only the IP family. */
   readonly bindAddr: string;
   readonly ports: AgentPorts;
 }
 
 export interface AdvertiseDecision {
-  /** Null only with `error`. */
+  /** Null only if `error` is set. */
   readonly address: string | null;
-  /** Where it comes from, to stand behind "from": `interface eth0`, `advertise_addr`. */
+  /** The source of the address, printed after "from": `interface eth0`, `advertise_addr`. */
   readonly source: string;
   readonly why: readonly string[];
-  /** Why no address could be chosen, in words that say what to set. */
+  /** Explains why no address could be chosen and which setting fixes that. */
   readonly error: string | null;
   readonly warnings: readonly EnvironmentWarning[];
-  /** Addresses of lower rungs, best first. */
+  /** Usable addresses from lower-priority sources, best first. */
   readonly alternatives: readonly { readonly address: string; readonly source: string }[];
   readonly mode: NetworkMode;
   readonly rungs: readonly Rung[];
@@ -41,7 +41,7 @@ export interface AdvertiseDecision {
   readonly ports: { readonly serfLan?: number; readonly serfWan?: number; readonly server?: number };
 }
 
-/** The rungs up to and with `bind_addr` need no probe at all. */
+/** Returns whether a setting determines the address, in which case no probe is needed. */
 export function isDecidedBySettings(settings: AdvertiseSettings, variables: Readonly<Record<string, string>>): boolean {
   return (
     settings.advertiseAddr !== null ||
@@ -50,7 +50,7 @@ export function isDecidedBySettings(settings: AdvertiseSettings, variables: Read
   );
 }
 
-/** Walks the ladder. */
+/** Evaluates the address sources in priority order. */
 export function decideAdvertise(facts: EnvironmentFacts, settings: AdvertiseSettings): AdvertiseDecision {
   const { mode, why: modeWhy } = detectNetworkMode(facts);
   const nat = isBehindNat(mode);
@@ -58,7 +58,7 @@ export function decideAdvertise(facts: EnvironmentFacts, settings: AdvertiseSett
   const checks = published === null ? [] : checkPublishedPorts(published, settings.ports);
   const reachable = checks[0] === undefined || checks[0].tcp !== undefined;
   const ladder = new Ladder();
-  /** A host address: pointless when the gossip port is known not to lead here, or when there is no NAT. */
+  /** Skips a host address if there is no NAT or if the gossip port is known to be unpublished. */
   const behindNat = (finding: Finding<string>): Finding<string> => {
     if (!nat) return { state: 'skipped', why: 'the own interface is reachable' };
     if (!reachable) return { state: 'skipped', why: `port ${settings.ports.serfLan} is not published on the host` };
@@ -140,7 +140,7 @@ function conclude(state: {
   const { rungs, chosen } = state.ladder;
   const warnings: EnvironmentWarning[] = [...sourceWarnings(facts, rungs)];
 
-  // Nothing but loopback: a machine without network still runs a one-box agent, as Consul does.
+  // A machine with only a loopback interface can still run a single-node agent, as with Consul.
   const loopback = facts.interfaces.find(
     (each) => each.loopback && each.family === (isIP(settings.bindAddr) === 6 ? 6 : 4),
   );
@@ -183,7 +183,7 @@ function conclude(state: {
   };
 }
 
-/** What keeps agents on other hosts from reaching this one behind a container network. */
+/** Lists the problems that prevent agents on other hosts from reaching this agent in its container network. */
 function natWarnings(
   facts: EnvironmentFacts,
   mode: NetworkMode,
@@ -212,12 +212,12 @@ function natWarnings(
   return warnings;
 }
 
-/** One line for the banner: `10.1.2.3 (from interface eth0, the only private IPv4 address)`. */
+/** Formats the banner line: `10.1.2.3 (from interface eth0, the only private IPv4 address)`. */
 export function describeAdvertise({ address, source, why }: AdvertiseDecision): string {
   return `${address ?? 'none'} (${['from ' + source, ...why.slice(0, 1)].join(', ')})`;
 }
 
-/** Sources that should have told an address and did not: worth a word whoever is in the pool. */
+/** Warns about sources that should have provided an address but did not. These warnings also apply on a single host. */
 export function sourceWarnings(facts: EnvironmentFacts, rungs: readonly Rung[]): readonly EnvironmentWarning[] {
   const warnings = rungs
     .filter(({ source, verdict }) => verdict === 'refused' && isExplicit(source))

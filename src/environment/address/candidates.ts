@@ -1,6 +1,6 @@
 /**
- * Sources asked in the order of trust: the first usable address is taken, and every rung keeps what it saw, so that the
- * log and `portolan doctor` can tell why.
+ * Selects the first usable address from sources that are added in priority order. The result of every source is kept,
+ * so that the log and `portolan doctor` can explain the choice.
  */
 import { isIP } from 'node:net';
 import type { EnvironmentFacts, Finding } from '../environment-facts.ts';
@@ -16,14 +16,14 @@ export interface Rung {
 export class Ladder {
   readonly rungs: Rung[] = [];
 
-  /** The rung that decided; undefined while none did. */
+  /** The chosen candidate, or undefined if no source has provided a usable address yet. */
   get chosen(): Rung | undefined {
     return this.rungs.find(({ verdict }) => verdict === 'chosen');
   }
 
   /**
-   * @param options.explicit somebody wrote it down: loopback and link-local are then taken as meant
-   * @param options.objection what speaks against an address beside what always does
+   * @param options.explicit The operator configured the address, so loopback and link-local addresses are accepted.
+   * @param options.objection An additional check that returns a reason to reject the address.
    */
   climb(
     source: string,
@@ -46,7 +46,7 @@ export class Ladder {
   }
 }
 
-/** A value that somebody may have set. */
+/** Converts an optional setting to a finding. */
 export function setting(value: string | null): Finding<string> {
   return value === null ? { state: 'absent', why: 'not set' } : { state: 'found', value };
 }
@@ -55,7 +55,7 @@ export function variable(facts: EnvironmentFacts, name: string): Finding<string>
   return setting(facts.variables[name] ?? null);
 }
 
-/** One value out of what a source told. */
+/** Extracts one value from a finding. */
 export function pick<T>(
   finding: Finding<T>,
   value: (found: T) => string | undefined,

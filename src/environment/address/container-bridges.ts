@@ -19,7 +19,7 @@ export async function findIsolatedBridges(
   probes: Pick<ProbePorts, 'readFile' | 'fileExists'>,
   names: readonly string[],
 ): Promise<readonly string[]> {
-  // A busy host has hundreds of veth interfaces, which are known by name.
+  // A busy host has hundreds of veth interfaces. They are recognized by name, so their files need not be read.
   const unknown = names.filter((name) => name !== 'lo' && !isInward(name));
   const multicast = ((await probes.readFile('/proc/net/dev_mcast')) ?? '').split('\n');
   const snoopers = new Set(multicast.filter((line) => allSnoopers.test(line)).map((line) => line.split(/\s+/)[1]));
@@ -31,7 +31,8 @@ export async function findIsolatedBridges(
         probes.fileExists(`/sys/class/net/${name}/device`),
       ]);
       const type = ueventField(uevent, 'DEVTYPE');
-      // After `nsenter --net`, /sys still describes the previous network namespace, but /proc/net follows.
+      // After `nsenter --net`, /sys still describes the previous network namespace, while /proc/net describes the new
+      // one.
       const isBridge = uevent === undefined ? snoopers.has(name) : type === 'bridge';
       const isUplink = isPhysical || type !== undefined;
       return { name, isBridge, uplinkOf: isUplink ? ueventField(masterUevent, 'INTERFACE') : undefined };

@@ -1,15 +1,19 @@
 /**
- * The address of what this host publishes, kept current: a DHCP lease ends, a floating address moves, an engine that was
- * away at the start comes back. An answer without an address keeps the old one: no service is better off without.
+ * Keeps the host address of published ports up to date. The address can change when a DHCP lease expires, a floating
+ * address moves, or the engine becomes available after startup. If a refresh finds no address, the previous address is
+ * kept, because removing it would not help any service.
  */
 import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
 import type { HostAddressDecision } from './host-address.ts';
 
-/** Period of the look, ms: it reads interfaces and, where it matters, asks the engine and a metadata service. */
+/**
+ * The refresh interval, in ms. A refresh reads the interfaces and, if needed, queries the engine and a metadata
+ * service.
+ */
 const lookIntervalMs = 30_000;
 /**
- * The same while there is no address and containers wait for one, ms. As long as no engine answers it grows to the
- * usual period: there are no containers that could wait, and looking is most of what an agent without one does.
+ * The refresh interval while the address is unknown, in ms. While the engine is unreachable, it backs off to the normal
+ * interval: no containers are waiting then, and refreshes are most of the work of an agent without an engine.
  */
 const missingIntervalMs = 3_000;
 
@@ -20,15 +24,18 @@ export class HostAddressWatch {
   #onChange: () => void = () => undefined;
   #current: HostAddressDecision;
   #timer: Timer | undefined;
-  /** Until the next look while there is no address. */
+  /** The delay before the next refresh while the address is unknown. */
   #missingPauseMs = missingIntervalMs;
   #stopped = false;
   #hasToWarn = false;
 
   constructor(dependencies: {
-    /** What was found at the start. */
+    /** The result from startup. */
     readonly first: HostAddressDecision;
-    /** Looks again, with time for a loaded engine; not given when settings decide. */
+    /**
+     * Detects the address again, with a timeout long enough for a busy engine. Omitted if a setting determines the
+     * address.
+     */
     readonly decide?: () => Promise<HostAddressDecision>;
     readonly clock: Clock;
     readonly logger: Logger;
@@ -44,10 +51,10 @@ export class HostAddressWatch {
   }
 
   /**
-   * Looks from time to time until {@link stop}. When the start had no time to find an address, one look is taken first:
-   * who registers containers before it resolves leaves out what is published.
-   * @param onChange what the host publishes is reached elsewhere now
-   * @param options.isNeeded published ports are registered with it, so its absence is worth a warning
+   * Refreshes the address periodically until {@link stop}. If startup found no address in time, one refresh runs before
+   * the promise resolves. The caller must await it before registering containers, or their published ports are skipped.
+   * @param onChange Called when the host address has changed.
+   * @param options.isNeeded Published ports are registered with this address, so a missing address causes a warning.
    */
   async start(onChange: () => void, options: { readonly isNeeded: boolean }): Promise<void> {
     if (this.#decide === undefined) return;
@@ -57,10 +64,10 @@ export class HostAddressWatch {
     this.#schedule();
   }
 
-  /** The engine answers: what it knows may be the address that was missing. */
+  /** Refreshes a missing address as soon as the engine is reachable, because the engine may provide it. */
   engineAnswers(): void {
     this.#missingPauseMs = missingIntervalMs;
-    // Without a timer a look is under way, and the next one is near.
+    // If no timer is set, a refresh is in progress and the next one will follow soon.
     if (this.#current.missing === undefined || this.#timer === undefined) return;
     this.#timer.cancel();
     this.#lookAndSchedule();
@@ -109,7 +116,7 @@ export class HostAddressWatch {
 
   #stillMissing(next: HostAddressDecision, { reason, hint, waits }: NonNullable<HostAddressDecision['missing']>): void {
     this.#current = next;
-    // That the engine is away is said by who wants to hear of containers.
+    // An unreachable engine is logged by the component that subscribes to container events.
     if (!this.#hasToWarn || waits) return;
     this.#hasToWarn = false;
     this.#logger.warn(`published ports are not registered: ${reason}`, { fix: hint });
@@ -120,7 +127,7 @@ const textOf = ({ ipv4, ipv6 }: HostAddressDecision): string => [ipv4, ipv6].fil
 
 function isNews(current: HostAddressDecision, next: HostAddressDecision): boolean {
   if (textOf(next) === textOf(current)) return false;
-  // A metadata service that is silent for once does not take back what it said.
+  // One failed metadata request does not invalidate the address that the service returned earlier.
   const isSilent = next.rungs.some(({ source, verdict }) => source === current.source && verdict === 'absent');
   return !(isSilent && current.reach === 'everyone' && next.reach === 'this-host');
 }

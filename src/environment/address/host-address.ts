@@ -1,11 +1,13 @@
 /**
- * Where others reach what this host publishes. On the host itself that is the agent's own address; in a container it
- * never is: nothing the host publishes answers there. Settings come first, then who knows the host (metadata of the
- * cloud, the swarm), and last the gateway of the container's own bridge, which is the host as its containers see it.
+ * Determines the address at which clients reach the ports that this host publishes. On the host, this is the agent's
+ * address. In a container it never is, because published ports do not listen on the container's address. Settings have
+ * the highest priority, followed by cloud metadata and swarm. The last source is the gateway of the container's bridge,
+ * which is the host's address on that bridge.
  *
- * Seen on Docker 20.10 with and without its userland proxy and on Podman 4.3: from the host and from every bridge on it
- * the gateway answers exactly when the host's address on the LAN does. So on one box nothing is lost by it, and only
- * other hosts need to be told another one. What is not known is said to be missing; nothing is registered at a guess.
+ * On Docker 20.10 (with and without the userland proxy) and Podman 4.3, a port was reachable through the gateway, from
+ * the host and from all its bridges, exactly when it was reachable through the host's LAN address. The gateway is
+ * therefore sufficient on a single host, and only other hosts need a different address. An unknown address is reported
+ * as missing and is never guessed.
  */
 import { isIP } from 'node:net';
 import { type ContainerNetwork, type EnvironmentFacts, type Finding, found } from '../environment-facts.ts';
@@ -17,41 +19,44 @@ import { isLoopback, isUnspecified } from './ip.ts';
 import { publishedPorts } from './published-ports.ts';
 
 export interface HostAddressSettings {
-  /** `advertise_addr`, templates expanded; null when not set. */
+  /** `advertise_addr` with its templates expanded, or null if it is not set. */
   readonly advertiseAddr: string | null;
-  /** `bind_addr`, expanded; `0.0.0.0` and `::` leave the choice open, and say of which family. */
+  /** `bind_addr` with its templates expanded. `0.0.0.0` and `::` select only the IP family. */
   readonly bindAddr: string;
-  /** LAN gossip, whose publishing may name an address of the host. */
+  /** The LAN gossip port. Its port binding may contain a host address. */
   readonly gossipPort: number;
 }
 
-/** `this-host`: answers this host and its containers only. */
+/** `this-host` means that only this host and its containers can reach the address. */
 export type Reach = 'everyone' | 'this-host';
 
 export interface HostAddressDecision {
   readonly ipv4?: string;
   readonly ipv6?: string;
-  /** Where it comes from: `interface eth0`, `advertise_addr`, `gateway of network shop_default`. */
+  /** The source of the address: `interface eth0`, `advertise_addr`, `gateway of network shop_default`. */
   readonly source: string;
-  /** What the source says about it, in a few words; may be empty. */
+  /** A short explanation from the source. It may be empty. */
   readonly detail: string;
   readonly reach: Reach;
-  /** Why there is neither family, and what to set; `waits`: the engine has not answered yet, and may know. */
+  /**
+   * Explains why no address was found and what to set. `waits` means that the engine has not responded yet and may
+   * still provide an address.
+   */
   readonly missing?: { readonly reason: string; readonly hint: string; readonly waits: boolean };
   readonly rungs: readonly Rung[];
 }
 
-/** What every message says that asks for the address. */
+/** The advice that all messages about a missing host address share. */
 export const hostAddressFix = "set -advertise to this host's address, or the registrator's ip";
 
 const settingNames = ['advertise_addr', 'variable PORTOLAN_ADVERTISE_ADDR', 'bind_addr'];
 
-/** Whether somebody set the address, so that nothing that is found out later can change it. */
+/** Returns whether a setting determines the address, so that later detection cannot change it. */
 export function isHostAddressGiven({ source }: HostAddressDecision): boolean {
   return settingNames.includes(source);
 }
 
-/** Walks the ladder. */
+/** Evaluates the address sources in priority order. */
 export function decideHostAddress(facts: EnvironmentFacts, settings: HostAddressSettings): HostAddressDecision {
   const network = detectNetworkMode(facts);
   const engine = facts.docker.state === 'found' ? facts.docker.value : undefined;
@@ -132,7 +137,10 @@ export function decideHostAddress(facts: EnvironmentFacts, settings: HostAddress
   };
 }
 
-/** An external address of the other IP family is better than a container bridge, which serves only a host without network. */
+/**
+ * Prefers an external address of the other IP family to a container bridge. A bridge is used only if the host has no
+ * network.
+ */
 function hostInterfaceAddress(facts: EnvironmentFacts, family: 4 | 6): OwnAddress {
   const external = ([family, family === 4 ? 6 : 4] as const).find((each) => externalAddresses(facts, each).length > 0);
   if (external !== undefined) return interfaceAddress(facts, external);
@@ -146,14 +154,17 @@ function hostInterfaceAddress(facts: EnvironmentFacts, family: 4 | 6): OwnAddres
   };
 }
 
-/** For the banner: `10.1.2.3 (from interface eth0, it has the default route)`. */
+/** Formats the banner line: `10.1.2.3 (from interface eth0, it has the default route)`. */
 export function describeHostAddress({ ipv4, ipv6, source, detail, reach, missing }: HostAddressDecision): string {
   if (missing !== undefined) return missing.waits ? 'known when the Docker engine answers' : `none (${missing.reason})`;
   const what = [`from ${source}`, reach === 'this-host' ? 'reached by this host and its containers only' : detail];
   return `${ipv4 ?? ipv6} (${what.filter(Boolean).join(', ')})`;
 }
 
-/** A specific address that the gossip port is published on: other agents are meant to reach the host there. */
+/**
+ * Returns the specific host address that the gossip port is published on. Other agents are expected to reach the host
+ * there.
+ */
 function publishedOn(facts: EnvironmentFacts, port: number): Finding<string> {
   const specific = (publishedPorts(facts) ?? []).find(
     (each) => each.containerPort === port && !isUnspecified(each.hostIp) && !isLoopback(each.hostIp),
@@ -163,7 +174,10 @@ function publishedOn(facts: EnvironmentFacts, port: number): Finding<string> {
     : { state: 'found', value: specific.hostIp };
 }
 
-/** The bridge whose gateway is the host: the container's first one, so that joining another changes nothing. */
+/**
+ * Returns the bridge whose gateway is the host. The container's primary network is preferred, so that connecting
+ * another network does not change the result.
+ */
 function bridgeOf(facts: EnvironmentFacts, { mode, why }: NetworkModeVerdict): Finding<ContainerNetwork> {
   const { docker } = facts;
   if (docker.state !== 'found') return docker;
@@ -173,7 +187,7 @@ function bridgeOf(facts: EnvironmentFacts, { mode, why }: NetworkModeVerdict): F
   }
   if (container === null) return { state: 'absent', why: `the engine at ${endpoint} does not know this container` };
   const bridges = container.networks.filter(({ driver, gateway, gatewayV6 }) => {
-    // A proxy may hide networks; then the mode, which other signs tell, has to do.
+    // A socket proxy may block network inspection. The detected network mode is then used instead of the driver.
     const isBridge = driver === '' ? mode === 'bridge' || mode === 'user-bridge' : driver === 'bridge';
     return isBridge && (gateway !== '' || gatewayV6 !== '');
   });

@@ -1,4 +1,4 @@
-/** The address of the interface this process itself is reached by. */
+/** The address of the interface on which this process is reachable. */
 import type { InterfaceAddress } from '../../model/index.ts';
 import type { EnvironmentFacts, Finding } from '../environment-facts.ts';
 import { isContainerBridge } from './container-bridges.ts';
@@ -11,7 +11,10 @@ export interface OwnAddress {
   readonly error: string;
 }
 
-/** In an overlay the default route leads through the gateway bridge, whose address nobody else can reach. */
+/**
+ * Returns the container's overlay address. The default route is not used, because it leads through the gateway bridge,
+ * which other hosts cannot reach.
+ */
 export function overlayAddress(facts: EnvironmentFacts): OwnAddress | undefined {
   const networks = facts.docker.state === 'found' ? (facts.docker.value.container?.networks ?? []) : [];
   const overlay = networks.find(({ name, address }) => name !== 'ingress' && address !== '');
@@ -20,7 +23,10 @@ export function overlayAddress(facts: EnvironmentFacts): OwnAddress | undefined 
   return { source, finding: { state: 'found', value: overlay.address }, why: 'address in the overlay', error: '' };
 }
 
-/** The addresses at which other hosts may reach this one: not loopback, link-local or on a container bridge. */
+/**
+ * Returns the addresses that other hosts may be able to reach. Loopback, link-local and container bridge addresses are
+ * excluded.
+ */
 export function externalAddresses(facts: EnvironmentFacts, family: 4 | 6): readonly InterfaceAddress[] {
   return usableAddresses(facts, family).filter(({ name }) => !isContainerBridge(facts, name));
 }
@@ -32,9 +38,9 @@ function usableAddresses(facts: EnvironmentFacts, family: 4 | 6): readonly Inter
 }
 
 /**
- * Chooses among the addresses of the interfaces. Container bridges count only when there is nothing else, so the result
- * does not change when they come and go. Consul refuses to choose among several private IPv4 addresses. Here the default
- * route decides, and Consul's error is returned only when there is none.
+ * Chooses an interface address. Container bridges are considered only if there is no other address, so the result does
+ * not change when bridges are created or removed. Consul refuses to choose among several private IPv4 addresses.
+ * Portolan uses the default route to choose, and returns Consul's error only if there is no default route.
  */
 export function interfaceAddress(facts: EnvironmentFacts, family: 4 | 6): OwnAddress {
   const external = externalAddresses(facts, family);

@@ -1,7 +1,7 @@
-/** Small questions about textual IP addresses (step 2). */
+/** Classifies IP addresses that are given as strings. */
 import { BlockList, isIP } from 'node:net';
 
-/** Made when first asked for: no usual start needs one. */
+/** Builds the block list lazily, because a normal startup does not need it. */
 function blocks(networks: readonly string[]): () => BlockList {
   let list: BlockList | undefined;
   return () => (list ??= blockList(networks));
@@ -11,7 +11,8 @@ function blockList(networks: readonly string[]): BlockList {
   const list = new BlockList();
   for (const network of networks) {
     const [address = '', length = ''] = network.split('/');
-    // Not by `isIP`: for the first IPv6 address it compiles an expression that takes a start some milliseconds.
+    // `isIP` is avoided because its first IPv6 address compiles a regular expression, which adds several milliseconds
+    // to startup.
     list.addSubnet(address, Number(length), address.includes(':') ? 'ipv6' : 'ipv4');
   }
   return list;
@@ -34,22 +35,22 @@ const linkLocal = blocks(['169.254.0.0/16', 'fe80::/10']);
 const check = (list: BlockList, address: string): boolean =>
   isIP(address) !== 0 && list.check(address, isIP(address) === 6 ? 'ipv6' : 'ipv4');
 
-/** Private in Consul's sense; loopback and link-local belong to it. */
+/** Uses Consul's definition of private, which includes loopback and link-local addresses. */
 export const isPrivateIpv4 = (address: string): boolean => isIP(address) === 4 && check(privateIpv4(), address);
 export const isPublicIpv6 = (address: string): boolean => isIP(address) === 6 && !check(notPublicIpv6(), address);
 export const isLoopback = (address: string): boolean => check(loopback(), address);
 
-/** Whether `address` is in `network`, `172.17.0.0/16`. */
+/** Returns whether `address` is in a CIDR network such as `172.17.0.0/16`. */
 export function inNetwork(address: string, network: string): boolean {
   return check(blockList([network]), address);
 }
 
-/** Every address at once: `0.0.0.0`, `::`, or nothing. */
+/** Returns whether the address is a wildcard: `0.0.0.0`, `::` or empty. */
 export function isUnspecified(address: string): boolean {
   return ['', '0.0.0.0', '::', '[::]', '0:0:0:0:0:0:0:0'].includes(address);
 }
 
-/** Why nobody else could reach `address`; undefined when nothing speaks against it. */
+/** Returns the reason why other hosts cannot reach `address`, or undefined if it can be advertised. */
 export function whyNotAdvertisable(address: string): string | undefined {
   if (isUnspecified(address)) return `"${address}" names no single address`;
   if (isIP(address) === 0) return `"${address}" is not an IP address`;

@@ -1,25 +1,26 @@
 import type { EnvironmentFacts, PublishedPort } from '../environment-facts.ts';
 /**
- * Gossip through published ports. An agent behind NAT looks alive for a long time although its ports are wrong: it
- * refutes every suspicion over its outgoing path. So the mistakes are looked for before the first packet.
+ * Validates the published gossip and RPC ports. An agent behind NAT with wrong ports appears alive for a long time,
+ * because it refutes every suspicion through outgoing traffic. The ports are therefore checked before the first packet
+ * is sent.
  */
 import { isLoopback } from './ip.ts';
 
-/** Something that will not work, and what to do about it. */
+/** A problem in the environment and its fix. */
 export interface EnvironmentWarning {
   readonly text: string;
-  /** What to type or set. */
+  /** The command or setting that fixes the problem. */
   readonly fix: string;
-  /** Of no concern while no agent on another host is in the pool. */
+  /** The warning matters only if the pool has an agent on another host. */
   readonly forOthers?: true;
 }
 
 export interface AgentPorts {
-  /** 0 or less: no gossip reaches this address, as where it stands for the containers' published ports only. */
+  /** 0 or less if gossip does not use this address, for example if it serves only the published ports of containers. */
   readonly serfLan: number;
-  /** 0 or less: off, as on clients. */
+  /** 0 or less if WAN gossip is disabled, as on client agents. */
   readonly serfWan: number;
-  /** Server RPC; 0 or less on clients, which do not listen on it. */
+  /** The server RPC port. It is 0 or less on client agents, which do not listen on it. */
   readonly server: number;
 }
 
@@ -27,14 +28,14 @@ export interface PortCheck {
   readonly name: 'LAN gossip' | 'WAN gossip' | 'server RPC';
   readonly port: number;
   readonly tcp: PublishedPort | undefined;
-  /** Undefined also for server RPC, which has no UDP. */
+  /** Always undefined for server RPC, which does not use UDP. */
   readonly udp: PublishedPort | undefined;
-  /** The host's port others must use; null when there is none that works. */
+  /** The host port that other agents must use, or null if no usable port is published. */
   readonly hostPort: number | null;
   readonly warnings: readonly EnvironmentWarning[];
 }
 
-/** Ports in effect by the Engine or by the ECS metadata file; null when nobody could be asked. */
+/** Returns the published ports according to the engine or the ECS metadata file, or null if neither is available. */
 export function publishedPorts(facts: EnvironmentFacts): readonly PublishedPort[] | null {
   if (facts.docker.state === 'found' && facts.docker.value.container !== null) {
     return facts.docker.value.container.publishedPorts;
@@ -43,7 +44,7 @@ export function publishedPorts(facts: EnvironmentFacts): readonly PublishedPort[
   return null;
 }
 
-/** Judges each port the agent needs, LAN gossip first. */
+/** Checks each port that the agent needs. LAN gossip is the first result. */
 export function checkPublishedPorts(published: readonly PublishedPort[], ports: AgentPorts): readonly PortCheck[] {
   return [
     ...(ports.serfLan > 0 ? [checkPort('LAN gossip', ports.serfLan, true, published)] : []),

@@ -5,13 +5,13 @@ import type { AdvertiseDecision } from './advertise.ts';
 import { isContainerBridge } from './container-bridges.ts';
 import { type HostAddressDecision, hostAddressFix } from './host-address.ts';
 /**
- * Whether members of the pool can reach what this agent tells them. On one box they can, whatever it is; the first
- * member on another host makes an address that ends at a container bridge a fault.
+ * Checks whether pool members can reach the addresses that this agent advertises. On a single host they always can. An
+ * address behind a container bridge becomes a problem when the first member on another host joins.
  */
 import { inNetwork, isLoopback } from './ip.ts';
 import type { EnvironmentWarning } from './published-ports.ts';
 
-/** Those of `members` that are neither this machine nor neighbours on a container network that ends here. */
+/** Returns the members that are neither on this machine nor on one of its local container networks. */
 export function onOtherHosts(members: readonly string[], facts: EnvironmentFacts): readonly string[] {
   const isInside = isBehindNat(detectNetworkMode(facts).mode);
   const isNear = (member: string): boolean =>
@@ -25,8 +25,9 @@ export function onOtherHosts(members: readonly string[], facts: EnvironmentFacts
 }
 
 /**
- * What members on other hosts cannot reach; undefined when there are none, or they reach everything.
- * @param hostAddress of published ports; undefined when no service is registered with it
+ * Returns a warning about addresses that members on other hosts cannot reach, or undefined if there are no such members
+ * or addresses.
+ * @param hostAddress The address of published ports, or undefined if no service is registered with it.
  */
 export function poolReachWarning(
   members: readonly string[],

@@ -1,31 +1,31 @@
 import { type ProbePorts, within } from '../probe-deps.ts';
 /**
- * One signed request to an AWS service: where it lives, how it is signed, and what its refusals mean. EC2 speaks the
- * query protocol (form in, XML out), ECS the JSON one.
+ * Sends signed requests to AWS services, resolves their endpoints and explains their errors. EC2 uses the query
+ * protocol (form request, XML response), and ECS uses the JSON protocol.
  */
 import { type AwsCredentials, signRequest } from './sigv4.ts';
 import { parseXml, textAt } from './xml.ts';
 
-/** What AWS, its keys and its regions ask of this machine. */
+/** The dependencies needed to call AWS and to find credentials and the region. */
 export type AwsPorts = Pick<ProbePorts, 'clock' | 'http' | 'readFile' | 'variables'>;
 
-/** Who asks, where. */
+/** The credentials and the endpoint for requests to one service. */
 export interface AwsClient {
   readonly ports: Pick<AwsPorts, 'clock' | 'http'>;
   readonly service: 'ec2' | 'ecs';
   readonly region: string;
-  /** Base URL of the service. */
+  /** The base URL of the service. */
   readonly endpoint: string;
   readonly credentials: AwsCredentials;
   readonly signal: AbortSignal;
 }
 
-/** One page of an answer; the service gives up later, but a join should not wait for it, ms. */
+/** The timeout for one page of results, in ms. The service's timeout is longer, but a join should not wait for it. */
 const requestMs = 15_000;
-/** Of a refusal's message: some carry kilobytes that only their owner can decode. */
+/** The maximum length of an error message. Some contain kilobytes of data that only the account owner can decode. */
 const messageLengthMax = 300;
 
-/** Partitions of AWS: how their regions begin → their domain. */
+/** Maps the region prefix of each AWS partition to its domain. */
 const domains: readonly (readonly [string, string])[] = [
   ['cn-', 'amazonaws.com.cn'],
   ['eusc-', 'amazonaws.eu'],
@@ -35,13 +35,16 @@ const domains: readonly (readonly [string, string])[] = [
   ['eu-isoe-', 'cloud.adc-e.uk'],
 ];
 const defaultDomain = 'amazonaws.com';
-/** Where the same services answer over IPv6, too. */
+/** The domains of the endpoints that also support IPv6. */
 const dualStackDomains = new Map([
   [defaultDomain, 'api.aws'],
   ['amazonaws.com.cn', 'api.amazonwebservices.com.cn'],
 ]);
 
-/** The usual variables for other endpoints (a private one, a simulated one), else the public one. */
+/**
+ * Returns the endpoint from the standard AWS override variables (for a private or simulated service), or else the
+ * public endpoint.
+ */
 export function endpointOf(
   service: 'ec2' | 'ecs' | 'sts',
   region: string,
@@ -58,7 +61,10 @@ export function endpointOf(
   );
 }
 
-/** The answer's body. @throws Error with the service's own reason and what to do about it */
+/**
+ * Sends a signed request and returns the response body.
+ * @throws Error with the service's error message and advice on how to fix it.
+ */
 export async function call(
   client: AwsClient,
   headers: Readonly<Record<string, string>>,
@@ -88,7 +94,7 @@ interface Refusal {
   readonly message: string;
 }
 
-/** Why a service refused, in its own words. */
+/** Returns the error code and message from the body of an error response. */
 export function refusalOf(body: string): string {
   return said(refusal(body));
 }
@@ -105,19 +111,19 @@ function refusal(body: string): Refusal {
       return { code: cut(__type.split('#').at(-1)!), message: cut(Message) };
     }
     const root = parseXml(body);
-    // EC2 lists its errors, the other services have one.
+    // EC2 returns a list of errors, while the other services return a single error.
     const path = textAt(root, 'Error', 'Code') === undefined ? ['Errors', 'Error'] : ['Error'];
     return {
       code: cut(textAt(root, ...path, 'Code') ?? ''),
       message: cut(textAt(root, ...path, 'Message') ?? ''),
     };
   } catch {
-    // Not the service but something before it, as a proxy.
+    // The response came from an intermediary such as a proxy.
     return { code: '', message: cut(body) };
   }
 }
 
-/** What to do about the refusals that are met when setting this up. */
+/** Returns advice for the errors that are common during setup. */
 function adviceOn(code: string): string {
   if (['UnauthorizedOperation', 'AccessDeniedException', 'AccessDenied'].includes(code)) {
     return ' (allow the role ec2:DescribeInstances, or for service=ecs ecs:ListClusters, ecs:ListTasks, ecs:DescribeTasks)';

@@ -1,8 +1,8 @@
 /**
- * Where an agent on AWS gets its keys from. In order: the environment, the role that a token in a file stands for, the
- * shared file, the role of the ECS task, the role of the instance. The first source that is set up is the one: a source
- * that is set up and fails is an error to mend, not a reason to go on with somebody else's rights. No text made here
- * holds a key.
+ * Finds AWS credentials. The sources are tried in this order: environment variables, a web identity token file, the
+ * shared credentials file, the ECS task role and the instance role. The first configured source is used. If it fails,
+ * the error is reported, because falling back would use the permissions of another identity. No message from this
+ * module contains a key.
  */
 import { isLoopback } from '../address/ip.ts';
 import { within } from '../probe-deps.ts';
@@ -14,20 +14,23 @@ import { assumeRole } from './web-identity.ts';
 
 export interface FoundCredentials {
   readonly credentials: AwsCredentials;
-  /** For people: `role web of the instance`. */
+  /** A description for logs, such as `role web of the instance`. */
   readonly source: string;
 }
 
-/** The ECS agent may ask another service first, ms. */
+/** The timeout for task credentials, in ms. The ECS agent may have to call another service first. */
 const taskRoleMs = 5_000;
-/** The metadata service is one hop away, ms. */
+/** The timeout for the metadata service, which is one hop away, in ms. */
 const metadataMs = 1_000;
-/** Where ECS tasks get their keys; anywhere else they would be sent over the network in clear. */
+/**
+ * The hosts from which task credentials may be fetched without TLS. With any other host they would cross the network in
+ * clear text.
+ */
 const taskRoleHosts = ['169.254.170.2', '169.254.170.23', 'fd00:ec2::23', 'localhost'];
 
 const text = (value: unknown): string | undefined => (typeof value === 'string' && value !== '' ? value : undefined);
 
-/** @throws Error that names every source, why it gave nothing, and what to set */
+/** @throws Error that lists every source, why it provided no credentials, and what to set. */
 export async function findCredentials(ports: AwsPorts, region: string, signal: AbortSignal): Promise<FoundCredentials> {
   const { variables } = ports;
   const fromVariables = credentialsOf(
@@ -74,7 +77,7 @@ async function readSharedFile({ variables, readFile }: AwsPorts): Promise<FoundC
   return credentials && { credentials, source: `profile ${profile} in ${path}` };
 }
 
-/** `key = value` lines of one section; a later line wins. */
+/** Parses the `key = value` lines of one section. A later line overrides an earlier one. */
 function iniSection(content: string, section: string): Readonly<Record<string, string>> {
   const values: Record<string, string> = {};
   let current = '';
@@ -96,7 +99,7 @@ function taskRoleUrl(variables: AwsPorts['variables']): string | undefined {
 
 async function askTaskRole(ports: AwsPorts, url: string, signal: AbortSignal): Promise<FoundCredentials> {
   const { clock, http, readFile, variables } = ports;
-  // The path of such an address is as good as a password to neighbours on the host.
+  // The URL path is omitted because other containers on the host could use it to fetch the credentials.
   const where = `the credentials of the ECS task (${URL.canParse(url) ? new URL(url).host : 'not a URL'})`;
   try {
     const { protocol, hostname } = new URL(url);
@@ -147,7 +150,7 @@ async function askInstanceRole(ports: AwsPorts, signal: AbortSignal): Promise<Fo
   }
 }
 
-/** Asks the metadata service; a silent one gets the hop limit into its error. */
+/** Queries the metadata service. If the token request timed out, the error mentions the hop limit. */
 async function askMetadata<T>(
   ports: AwsPorts,
   signal: AbortSignal,
@@ -169,7 +172,7 @@ async function askMetadata<T>(
   }
 }
 
-/** What both kinds of role answer. */
+/** Parses the credentials document, which is the same for task roles and instance roles. */
 function roleDocument(body: string): AwsCredentials {
   let document: Readonly<Record<string, unknown>>;
   try {
@@ -183,7 +186,10 @@ function roleDocument(body: string): AwsCredentials {
   return credentials;
 }
 
-/** The region this agent runs in: variables, the ECS task, the instance. @throws Error that says what to set */
+/**
+ * Returns the agent's region from the environment variables, the ECS task or the instance, in that order.
+ * @throws Error that explains what to set.
+ */
 export async function findRegion(ports: AwsPorts, signal: AbortSignal): Promise<string> {
   const { variables } = ports;
   const given = text(variables['AWS_REGION']) ?? text(variables['AWS_DEFAULT_REGION']);

@@ -1,4 +1,4 @@
-/** Addresses of the running instances that carry a tag: EC2's DescribeInstances, page by page. */
+/** Finds the addresses of running EC2 instances that have a tag, using paginated DescribeInstances requests. */
 import { isIP } from 'node:net';
 import { type AwsClient, call } from './api.ts';
 import { uriEncode } from './sigv4.ts';
@@ -12,12 +12,15 @@ export interface TagFilter {
 }
 
 const apiVersion = '2016-11-15';
-/** Instances a page: an answer of some 500 kB at most. */
+/** The number of instances per page, which limits a response to about 500 kB. */
 const pageSize = 100;
-/** More than 10 000 instances are no way to find a handful of servers. */
+/** A tag that matches more than 10,000 instances is not suitable for finding a few servers. */
 const pagesMax = 100;
 
-/** Addresses in the order of the answer, each once. @throws Error of {@link call}, or about an answer that is none */
+/**
+ * Returns the unique addresses in response order.
+ * @throws Error if {@link callAws} fails or the response is invalid.
+ */
 export async function discoverInstances(
   client: AwsClient,
   { tagKey, tagValue }: TagFilter,

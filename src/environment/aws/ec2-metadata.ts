@@ -1,30 +1,36 @@
 /**
- * The metadata service of an EC2 instance: who am I, and with which keys may I ask for more. Version 2 wants a token
- * that is had by PUT, which a request smuggled through a proxy cannot do; version 1 answers whoever asks, where it is
- * still allowed. From a bridge container the token may not arrive: its packets live for `hop limit` routers, long 1 by
- * default, and the bridge is one. Then there is silence, not a refusal.
+ * A client for the EC2 instance metadata service, which provides the instance's identity and credentials. Version 2
+ * requires a token from a PUT request, which a request forged through a proxy cannot obtain. Version 1, where it is
+ * still enabled, needs no token.
+ *
+ * The token response may not reach a bridge container. The hop limit was 1 by default for a long time, and the bridge
+ * counts as a hop. The request then times out without an error response.
  */
 import type { Clock } from '../../interfaces/index.ts';
 import { type HttpRequest, within } from '../probe-deps.ts';
 
 const base = 'http://169.254.169.254';
-/** Lifetime asked for the token, s; it is used for a few requests at once. */
+/** The requested token lifetime, in seconds. The token is used only for a few immediate requests. */
 const tokenTtlSeconds = '21600';
 
-/** What to do when the token does not arrive. */
+/** The command that raises the hop limit when the token request times out. */
 export const hopLimitFix = 'aws ec2 modify-instance-metadata-options --instance-id ID --http-put-response-hop-limit 2';
 
 export interface Ec2Metadata {
   readonly version: 1 | 2;
-  /** `/latest/meta-data/local-ipv4` → text; status as it came but 401 and 403. @throws Error with the reason */
+  /**
+   * Fetches a path such as `/latest/meta-data/local-ipv4` and returns the status and body.
+   * @throws Error if the request fails or the status is 401 or 403.
+   */
   get(path: string): Promise<{ readonly status: number; readonly body: string }>;
 }
 
 /**
- * Gets a token, or goes on without where none can be had. Rejects only in {@link Ec2Metadata.get}.
+ * Requests a token and falls back to version 1 if none is available. This function never rejects;
+ * {@link Ec2Metadata.get} reports the errors.
  *
- * @param options.exchangeMs limit of each request
- * @param options.onTokenTimeout called when silence answered the token request
+ * @param options.exchangeMs The timeout of each request.
+ * @param options.onTokenTimeout Called when the token request times out.
  */
 export async function openEc2Metadata(
   { clock, http }: { readonly clock: Clock; readonly http: HttpRequest },
@@ -49,7 +55,7 @@ export async function openEc2Metadata(
     if (answer.status === 200) token = answer.body;
     else whyNoToken = `the token request answered ${answer.status}`;
   } catch (error) {
-    // A refused connection means there is no service; silence is what a hop limit of 1 looks like.
+    // A refused connection means that there is no service. A timeout suggests a hop limit of 1.
     whyNoToken = `the token request: ${(error as Error).message}`;
     if (!signal.aborted && !('code' in (error as Error))) options.onTokenTimeout?.();
   }
@@ -57,7 +63,7 @@ export async function openEc2Metadata(
     version: token === undefined ? 1 : 2,
     async get(path) {
       const answer = await exchange('GET', path, token === undefined ? {} : { 'X-aws-ec2-metadata-token': token });
-      // A service that is switched off still answers.
+      // A disabled metadata service still responds, with status 403.
       if (answer.status === 403) {
         throw new Error('answered 403: it is switched off for this instance (HttpEndpoint of the metadata options)');
       }

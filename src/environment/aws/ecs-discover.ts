@@ -1,20 +1,20 @@
 /**
- * Addresses of ECS tasks that carry a tag, `service=ecs`: the tasks of a cluster, then what they are. Only tasks with
- * a network interface of their own (awsvpc) have an address of their own; others are on an instance, whose tags EC2
- * knows.
+ * Finds the addresses of ECS tasks that have a tag (`service=ecs`) by listing and then describing the tasks of a
+ * cluster. Only awsvpc tasks have their own address. Other tasks use their instance's address and must be found through
+ * EC2 tags.
  */
 import { type AwsClient, call } from './api.ts';
 import type { TagFilter } from './ec2-discover.ts';
 
 export interface TaskFilter extends TagFilter {
-  /** Name or ARN; undefined looks through all clusters. */
+  /** The name or ARN of the cluster. If it is undefined, all clusters are searched. */
   readonly cluster: string | undefined;
   readonly family: string | undefined;
 }
 
-/** Tasks that one DescribeTasks takes, and ids on a page of a list. */
+/** The number of tasks per DescribeTasks request, and of IDs per page of a list. */
 const pageSize = 100;
-/** Pages of one list; 10 000 tasks of one cluster are more than it can have. */
+/** The maximum number of pages per list. 10,000 tasks are more than one cluster can have. */
 const pagesMax = 100;
 
 type Document = Readonly<Record<string, unknown>>;
@@ -23,7 +23,10 @@ const documents = (value: unknown): readonly Document[] =>
 const texts = (value: unknown): readonly string[] =>
   Array.isArray(value) ? value.filter((each) => typeof each === 'string') : [];
 
-/** Private IPv4 addresses, each once. @throws Error of {@link call}, or when tasks match and none has an address */
+/**
+ * Returns the unique private IPv4 addresses.
+ * @throws Error if {@link callAws} fails, or if tasks match but none has an address.
+ */
 export async function discoverTasks(client: AwsClient, filter: TaskFilter): Promise<readonly string[]> {
   const clusters =
     filter.cluster === undefined ? await listAll(client, 'ListClusters', 'clusterArns', {}) : [filter.cluster];
@@ -94,7 +97,7 @@ async function ask(client: AwsClient, action: string, parameters: Document): Pro
     const document: unknown = JSON.parse(body);
     if (typeof document === 'object' && document !== null) return document as Document;
   } catch {
-    // Said below.
+    // The error is thrown below.
   }
   throw new Error(`${client.endpoint} answered ${action} with something that is not a JSON object`);
 }

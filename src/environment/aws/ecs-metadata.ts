@@ -1,7 +1,7 @@
 /**
- * What ECS says about the own task: a file the ECS agent writes beside the container, and an HTTP endpoint per
- * container (rungs 4 and 5). The file knows the host's address and ports; the endpoint knows an address worth
- * advertising only for awsvpc tasks.
+ * Reads the ECS metadata of this task from two sources: a file that the ECS agent writes for the container, and a
+ * per-container HTTP endpoint. The file contains the host's address and ports. The endpoint provides an address that
+ * can be advertised only for awsvpc tasks.
  */
 import { sleep } from '../../interfaces/index.ts';
 import {
@@ -15,7 +15,7 @@ import {
 } from '../environment-facts.ts';
 import { type ProbePorts, within } from '../probe-deps.ts';
 
-/** How often the file is looked at until it is complete, ms; it takes about a second after the container's start. */
+/** The polling interval for the file, in ms. The file is complete about one second after the container starts. */
 const filePollMs = 100;
 const endpointMs = 1000;
 
@@ -64,7 +64,7 @@ function ecsPort(mapping: Document): PublishedPort[] {
   return [{ containerPort, hostPort, protocol, hostIp: text(mapping['BindIp']) ?? '0.0.0.0' }];
 }
 
-/** `GET $ECS_CONTAINER_METADATA_URI_V4/task`, or the same of v3. */
+/** Requests `$ECS_CONTAINER_METADATA_URI_V4/task`, or the v3 equivalent. */
 export async function readEcsTask(
   ports: Pick<ProbePorts, 'clock' | 'http'>,
   variables: Readonly<Record<string, string>>,
@@ -101,7 +101,7 @@ function parseObject(content: string): Document | undefined {
     const value: unknown = JSON.parse(content);
     return typeof value === 'object' && value !== null ? (value as Document) : undefined;
   } catch {
-    // Half written: the next look sees the rest.
+    // The file may be partially written. The next poll reads it again.
     return undefined;
   }
 }

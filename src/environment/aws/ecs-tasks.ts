@@ -1,13 +1,12 @@
 /**
- * Where a task of ECS is reached that has a network interface of its own (awsvpc): Docker knows nothing of it, the ECS
- * agent of this host does (its introspection endpoint).
+ * Finds the address of an awsvpc ECS task through the introspection endpoint of the host's ECS agent. Docker has no
+ * information about the task's network interface.
  */
 import type { Clock } from '../../interfaces/index.ts';
 import { type HttpRequest, within } from '../probe-deps.ts';
 
-/** Port of the introspection endpoint. */
 const introspectionPort = 51_678;
-/** It answers from memory, on this host, ms. */
+/** The request timeout, in ms. The ECS agent is local and responds from memory. */
 const answerMs = 1_000;
 
 export interface TaskAddress {
@@ -15,12 +14,12 @@ export interface TaskAddress {
   readonly ipv6?: string;
 }
 
-/** The address of a container's task; undefined when nobody tells one. */
+/** Returns the address of a container's task, or undefined if no endpoint provides one. */
 export type FindTaskAddress = (containerId: string, signal: AbortSignal) => Promise<TaskAddress | undefined>;
 
 /**
- * @param hosts where this host may be reached from here, besides loopback: an agent in a container of its own has
- * another loopback than the ECS agent.
+ * @param hosts The addresses of this host to try after loopback. An agent in a container does not share loopback with
+ * the ECS agent.
  */
 export function ecsTaskAddresses(
   ports: { readonly clock: Clock; readonly http: HttpRequest },
@@ -37,7 +36,7 @@ export function ecsTaskAddresses(
         const address = status === 200 ? addressIn(body, containerId) : undefined;
         if (address !== undefined) return address;
       } catch {
-        // Not there, or not for us: the next place, or none.
+        // The endpoint is unreachable or its response is invalid, so the next host is tried.
       }
     }
     return undefined;

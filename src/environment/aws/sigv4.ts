@@ -1,33 +1,33 @@
 /**
- * AWS Signature Version 4: proof that a request comes from who holds the secret key, without sending the key. The
- * request is written down in one canonical form, hashed, and the hash is signed with a key derived from the secret,
- * the day, the region and the service. The service writes down what arrived in the same form and compares.
+ * Implements AWS Signature Version 4, which authenticates a request without sending the secret key. The canonical form
+ * of the request is hashed, and the hash is signed with a key derived from the secret, date, region and service. The
+ * service repeats the computation and compares the results.
  *
- * No library: `aws4` has no types and a clock of its own, AWS's own signer brings the core of its SDK.
+ * No library is used: `aws4` has no types and uses its own clock, and AWS's signer depends on the SDK core.
  */
 import { createHash, createHmac } from 'node:crypto';
 
 export interface AwsCredentials {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
-  /** Goes with keys that expire: those of roles. */
+  /** Present for temporary credentials, such as those of a role. */
   readonly sessionToken?: string;
 }
 
 export interface SignedRequest {
   readonly method: string;
   readonly url: string;
-  /** Headers besides `Host`, names in any case, each at most once. */
+  /** The headers other than `Host`. Names may use any case and must be unique. */
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
 }
 
-/** What the signature is good for, besides the request itself. */
+/** The region, service and time for which the signature is valid. */
 export interface SignatureScope {
   readonly region: string;
-  /** The service's name in its endpoint: `ec2`. */
+  /** The service name as it appears in the endpoint, such as `ec2`. */
   readonly service: string;
-  /** Now, ms since 1970; the service allows some minutes of difference. */
+  /** The current Unix time, in ms. The service tolerates a few minutes of clock skew. */
   readonly wallMs: number;
 }
 
@@ -46,7 +46,10 @@ export function uriEncode(text: string): string {
 
 const byText = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
 
-/** The request's headers with those that sign it. @throws TypeError for a URL that is none */
+/**
+ * Returns the request's headers with the signature headers added.
+ * @throws TypeError if the URL is invalid.
+ */
 export function signRequest(
   request: SignedRequest,
   { region, service, wallMs }: SignatureScope,
@@ -64,7 +67,7 @@ export function signRequest(
   const signedHeaders = headers.map(([name]) => name).join(';');
   const canonical = [
     request.method,
-    // Encoded once by the URL and once more: so every service but S3 wants it.
+    // Every service except S3 requires the path to be encoded twice. `URL` has already encoded it once.
     url.pathname.split('/').map(uriEncode).join('/'),
     canonicalQuery(url.searchParams),
     ...headers.map(([name, value]) => `${name}:${value}`),

@@ -1,19 +1,19 @@
 import { within } from '../probe-deps.ts';
 /**
- * Keys of a role for a token that somebody whom AWS trusts keeps in a file, as EKS does for its pods: the token service's
- * AssumeRoleWithWebIdentity, the one request to AWS that is not signed.
+ * Exchanges a web identity token file, such as EKS provides to pods, for role credentials. The STS action
+ * AssumeRoleWithWebIdentity is the only AWS request that is not signed.
  */
 import { type AwsPorts, endpointOf, refusalOf } from './api.ts';
 import type { AwsCredentials } from './sigv4.ts';
 import { parseXml, textAt } from './xml.ts';
 
-/** The service is in the region, ms. */
+/** The timeout for the regional STS endpoint, in ms. */
 const requestMs = 5_000;
 const apiVersion = '2011-06-15';
-/** Names the agent in the logs of the account. */
+/** Identifies the agent in the account's logs. */
 const sessionName = 'portolan';
 
-/** @throws Error with the reason and what to check; never with the token */
+/** @throws Error with the reason and what to check. The message never contains the token. */
 export async function assumeRole(
   ports: AwsPorts,
   region: string,

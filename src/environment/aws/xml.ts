@@ -1,24 +1,24 @@
 /**
- * As much XML as the answers of AWS's query APIs are made of: elements, text, the five named entities and numeric ones.
- * Everything else is either skipped where it means nothing to us (declaration, comments, attributes) or refused
- * (document types, which are a way to make a reader read other files or grow without end).
+ * Parses the XML subset that AWS query APIs return: elements, text, the five named entities and numeric entities.
+ * Declarations, comments and attributes are skipped. Document types are rejected, because they allow external entity
+ * and entity expansion attacks.
  *
- * No library: `fast-xml-parser` brings six packages and reads the document types that are refused here.
+ * No library is used: `fast-xml-parser` adds six packages and processes document types.
  */
 
 export interface XmlElement {
   readonly name: string;
   readonly children: readonly XmlElement[];
-  /** Character data directly inside, trimmed, entities resolved. */
+  /** The element's direct character data, trimmed and with entities resolved. */
   readonly text: string;
 }
 
-/** No answer that we read is deeper than some ten levels. */
+/** The responses that Portolan reads are at most about ten levels deep. */
 const depthMax = 64;
 
 const entities: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
 
-/** One piece at a time: comment, declaration or instruction, character section, tag, or text. */
+/** Matches one token: a comment, a declaration or processing instruction, a CDATA section, a tag, or text. */
 const piece =
   /<!--[\s\S]*?-->|<\?[\s\S]*?\?>|<!\[CDATA\[([\s\S]*?)\]\]>|<(\/?)([A-Za-z_][\w.:-]*)((?:\s+[\w.:-]+\s*=\s*(?:"[^"<]*"|'[^'<]*'))*)\s*(\/?)>|([^<]+)/y;
 
@@ -28,7 +28,10 @@ interface OpenElement {
   text: string;
 }
 
-/** The document's root. @throws Error that says where the text stops being what we read */
+/**
+ * Returns the root element.
+ * @throws Error with the position of invalid or unsupported XML.
+ */
 export function parseXml(document: string): XmlElement {
   const open: OpenElement[] = [];
   let root: XmlElement | undefined;
@@ -55,7 +58,7 @@ export function parseXml(document: string): XmlElement {
     if (characters !== undefined) {
       const element = open.at(-1);
       if (element !== undefined) element.text += characters;
-      // A byte order mark is white space to trim().
+      // trim() treats a byte order mark as whitespace.
       else if (characters.trim() !== '') fail('text outside the root element', at);
     } else if (name !== undefined) {
       if (closing === '/') {
@@ -84,7 +87,7 @@ function resolveEntities(text: string, at: number): string {
   });
 }
 
-/** Elements at the end of a path of names: `descend(root, 'reservationSet', 'item')`. */
+/** Returns the elements at a path of names: `descend(root, 'reservationSet', 'item')`. */
 export function descend(element: XmlElement, ...path: readonly string[]): readonly XmlElement[] {
   return path.reduce<readonly XmlElement[]>(
     (found, name) => found.flatMap(({ children }) => children.filter((child) => child.name === name)),
@@ -92,7 +95,7 @@ export function descend(element: XmlElement, ...path: readonly string[]): readon
   );
 }
 
-/** Text of the first element at the end of a path; undefined when there is none or it is empty. */
+/** Returns the text of the first element at a path, or undefined if the element is missing or empty. */
 export function textAt(element: XmlElement, ...path: readonly string[]): string | undefined {
   return descend(element, ...path)[0]?.text || undefined;
 }
