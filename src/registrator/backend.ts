@@ -1,29 +1,32 @@
 /**
- * Where the registrator keeps what it registers: the agent in the same process, or a foreign Consul agent over HTTP.
- * Reads give what the backend really holds, so that reconciliation compares and never assumes.
+ * Defines the backend in which the registrator registers services: the in-process agent, or an external Consul agent
+ * over HTTP. Reads return the backend's actual state, so reconciliation does not rely on assumptions.
  */
 import type { CheckStatus, ServiceDefinition } from '../model/index.ts';
 
-/** A service as the backend holds it, reduced to what can be compared with a desired definition. */
+/** A service in the backend, reduced to the fields that can be compared with a desired definition. */
 export interface HeldService {
   readonly id: string;
   readonly name: string;
   readonly address: string;
   readonly port: number;
-  /** The IPv6 address that is given out besides an IPv4 one; undefined also where the backend does not tell. */
+  /**
+   * The IPv6 address that is served in addition to an IPv4 address. Undefined if there is none or the backend does not
+   * report it.
+   */
   readonly besides?: string | undefined;
   readonly tags: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
-  /** Whether a configuration file defines it; undefined where the backend does not tell. */
+  /** Whether a configuration file defines the service. Undefined if the backend does not report it. */
   readonly isFromFile?: boolean;
-  /** Checks of the service that exist in the backend: id → current status and output. */
+  /** The service's checks in the backend, by check ID. */
   readonly checks: ReadonlyMap<string, { readonly status: string; readonly output: string; readonly type: string }>;
 }
 
-/** Who holds a service ID and some check IDs at this moment. */
+/** The current owners of a service ID and of a set of check IDs. */
 export interface Holders {
   readonly service: HeldService | undefined;
-  /** Check ID → ID of its service, "" for a check of the node. IDs that are free are missing. */
+  /** Maps a check ID to the ID of its service, or to "" for a node check. Unused IDs are omitted. */
   readonly checks: ReadonlyMap<string, string>;
 }
 
@@ -36,13 +39,16 @@ export interface OtherChecks {
 }
 
 /**
- * A rejection whose error has a numeric `statusCode` means that the backend answered and refused this one request; any
- * other means that it could not be reached, and everything waits until `list` succeeds again.
+ * An error with a numeric `statusCode` means that the backend rejected that one request. Any other error means that the
+ * backend is unreachable, and all writes wait until `list` succeeds again.
  */
 export interface RegistrationBackend {
-  /** Name for messages: `this agent`, `http://10.0.0.1:8500`. */
+  /** The name used in messages: `this agent`, `http://10.0.0.1:8500`. */
   readonly name: string;
-  /** All services of the agent, ours and others. Rejects when the backend cannot be reached. */
+  /**
+   * Returns all services of the agent, including those that the registrator does not own. Rejects if the backend is
+   * unreachable.
+   */
   list(signal?: AbortSignal): Promise<ReadonlyMap<string, HeldService>>;
   /** Reads one service and the owners of some checks. It is called before every write, so it must be cheap. */
   holders(serviceId: string, checkIds: readonly string[], signal?: AbortSignal): Promise<Holders>;
@@ -52,6 +58,6 @@ export interface RegistrationBackend {
    */
   register(definition: ServiceDefinition, signal?: AbortSignal, others?: OtherChecks): Promise<void>;
   deregister(serviceId: string, signal?: AbortSignal): Promise<void>;
-  /** Sets the status of a check we feed (TTL-type: HEALTHCHECK mirror, exit notes). */
+  /** Sets the status of a TTL check that the registrator updates, such as the HEALTHCHECK mirror or an exit note. */
   setCheckStatus(checkId: string, status: CheckStatus, output: string, signal?: AbortSignal): Promise<void>;
 }

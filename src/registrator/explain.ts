@@ -1,7 +1,7 @@
 /**
- * Why a container is or is not registered: for each one what its ports become and why, what is left out and what to
- * set. What the loop did last is told as it was done, so the explanation cannot disagree with the deed; only what the
- * loop has not looked at goes through the same mapping here.
+ * Explains for each container which services its ports became, which ports were skipped, why, and what to set. The
+ * reconciler's last result is reported, so the explanation matches the actual registrations. Only containers that the
+ * reconciler has not processed are mapped here.
  */
 import { type ContainerInspect, type ContainerSummary, EngineError } from '../interfaces/index.ts';
 import { composeLabels, containerName, isRunning, labelsOf, shortId, shortIdLength } from './engine/container-facts.ts';
@@ -21,9 +21,11 @@ export interface ContainerExplanation {
   readonly image: string;
   /** `running`, `paused`, `exited`, … */
   readonly state: string;
-  /** When it was started last, as the engine writes it; "" when it does not run. */
+  /** The last start time in the engine's format, or "" if the container is not running. */
   readonly startedAt: string;
-  /** Its service in a compose project, for lines to copy into the project's file; undefined without compose. */
+  /**
+   * The container's Compose project and service, used to suggest lines for the Compose file. Undefined outside Compose.
+   */
   readonly compose?: { readonly project: string; readonly service: string };
   readonly services: readonly ServiceExplanation[];
   readonly skipped: readonly Skipped[];
@@ -40,19 +42,19 @@ export interface ServiceExplanation {
   readonly decisions: readonly Decision[];
 }
 
-/** What the loop knows: explanations of containers it has brought up to date. */
+/** The explanations of the containers that the reconciler has processed. */
 export interface Deeds {
-  /** By full id. */
+  /** Looks up a container by its full ID. */
   get(id: string): ContainerExplanation | undefined;
-  /** With full ids. */
+  /** Returns all explanations with their full container IDs. */
   all(): readonly (readonly [string, ContainerExplanation])[];
-  /** By name or a beginning of the id. */
+  /** Looks up a container by name or ID prefix. */
   find(ref: string): ContainerExplanation | undefined;
 }
 
 /**
- * Explains one container (id or name), or all of them, running or not.
- * @throws EngineError when the engine cannot be reached or knows no such container.
+ * Explains one container (by ID or name), or all containers, including stopped ones.
+ * @throws EngineError if the engine is unreachable or the container does not exist.
  */
 export async function explain(
   reader: EngineReader,
@@ -65,10 +67,10 @@ export async function explain(
     const listed = await reader.list({ all: true });
     for (const summary of listed) {
       const explained = deeds.get(summary.Id) ?? explainEnded(summary) ?? (await look(reader, settings, summary.Id));
-      // It may have gone since the list was made.
+      // The container may have been removed since it was listed.
       if (explained !== undefined) containers.push(explained);
     }
-    // Removed, but with services that stay for a while.
+    // The services of a removed container can stay registered for a while.
     const ids = new Set(listed.map(({ Id }) => Id));
     const left = deeds.all().filter(([id, { services }]) => !ids.has(id) && services.length > 0);
     containers.push(...left.map(([, explained]) => explained));
@@ -81,12 +83,12 @@ export async function explain(
   return { engine: reader.endpoint, containers };
 }
 
-/** Whether `ref` means this container: its name or a beginning of its id, as the engine takes them. */
+/** Returns whether `ref` is the container's name or a prefix of its ID, as the engine accepts them. */
 export function isMeant(ref: string, id: string, name: string): boolean {
   return ref.replace(/^\//, '') === name || (ref.length >= shortIdLength && id.startsWith(ref));
 }
 
-/** Whether people look for it: it has services, or has none and nobody said so. */
+/** Returns whether a container is relevant to users: it has services, or a port was skipped unintentionally. */
 export function isSought({ services, skipped }: ContainerExplanation): boolean {
   return services.length > 0 || skipped.some(({ meant }) => !meant);
 }
@@ -98,7 +100,7 @@ async function look(reader: EngineReader, settings: Settings, id: string): Promi
   return explainMapping(inspect, mapping, mapping?.notes ?? []);
 }
 
-/** @param mapping undefined when the container has no services because it does not run, or not for long. */
+/** @param mapping Undefined if the container has no services because it is stopped or stopping. */
 export function explainMapping(
   inspect: ContainerInspect,
   mapping: Mapping | undefined,
@@ -127,7 +129,7 @@ export function explainMapping(
   };
 }
 
-/** Containers that have ended need no look of their own: an engine may hold thousands. */
+/** Explains a stopped container from its list entry without inspecting it, because an engine may have thousands. */
 function explainEnded(summary: ContainerSummary): ContainerExplanation | undefined {
   const { Id: id, State: state = '', Status: status = '' } = summary;
   if (!['created', 'exited', 'dead'].includes(state)) return undefined;
@@ -156,12 +158,12 @@ function notRunning(name: string, state: string, exitCode: number | undefined): 
   if (state === 'running') return { ...skipped, reason: 'the container is stopping', hint: 'let it run' };
   if (state === 'created') return { ...skipped, reason: 'the container is created, not started', hint: 'start it' };
   const reason = `the container is ${state}${exitCode === undefined ? '' : ` (exit code ${exitCode})`}`;
-  // The engine starts it again by itself; why it ended is what matters.
+  // The engine restarts the container automatically, so the hint points to the cause of the exit.
   if (state === 'restarting') return { ...skipped, reason, hint: `see why it ends: docker logs ${name}`, meant: false };
   return { ...skipped, reason, hint: 'start it' };
 }
 
-/** The explanation as text: a heading for each container, a table of decisions for each service. */
+/** Formats the explanation as text, with a heading for each container and a table of decisions for each service. */
 export function formatExplanation(explanation: Explanation): string {
   if (explanation.containers.length === 0) return `No containers on ${explanation.engine}.\n`;
   return explanation.containers.map(formatContainer).join('\n');
@@ -174,7 +176,7 @@ function formatContainer(container: ContainerExplanation): string {
     const rows = [
       ['', 'VALUE', 'BECAUSE'],
       ...service.decisions.map(({ what, value, because }) => [
-        // The ID of the service is in each ID of its checks, and stands above.
+        // Check IDs start with the service ID, which is already shown above.
         what.replace(/^check service:.*$/, (id) =>
           `check ${id.slice(`check service:${service.id}:`.length)}`.trimEnd(),
         ),

@@ -1,12 +1,12 @@
 /**
- * Everything a user can decide about the registrator, with its defaults. The command line and the agent's configuration
- * both end here; the mapping and the reconciler read nothing else.
+ * Defines the registrator's options and their defaults. Both the command line and the agent configuration are converted
+ * to these options, and the mapping and the reconciler read no other configuration.
  */
 
 export const namingPolicies = ['compatible', 'when-needed', 'never', 'always'] as const;
 /**
- * When a name gets `-<port>`: `compatible` as the reference program does (ports count before IGNORE and `-explicit`),
- * `when-needed` counts the services that are really registered.
+ * Controls when a name gets the suffix `-<port>`. `compatible` counts ports before IGNORE and `-explicit` are applied,
+ * like gliderlabs/registrator. `when-needed` counts only the ports that are registered.
  */
 export type NamingPolicy = (typeof namingPolicies)[number];
 
@@ -19,98 +19,107 @@ export type CheckTarget = (typeof checkTargets)[number];
 export const healthStartings = ['passing', 'warning', 'critical'] as const;
 
 export const stopReactions = ['none', 'critical', 'deregister'] as const;
-/** What a terminating signal does before the container is dead. */
+/** What happens to the services between a terminating signal and the container's exit. */
 export type StopReaction = (typeof stopReactions)[number];
 
-/** What happens to the services of a container that has ended. */
+/** What happens to the services of a container that has exited. */
 export type DeregisterMode =
   | { readonly kind: 'always' | 'on-success' | 'never' }
   | { readonly kind: 'keep-critical'; readonly keepMs: number };
 
 /**
- * Where others reach what this host publishes. It is not the agent's own address when the agent sits in a container on
- * a bridge: what the host publishes does not answer there.
+ * The address at which clients reach this host's published ports. It differs from the agent's address if the agent runs
+ * in a bridge container, because published ports do not listen on a container's address.
  */
 export interface HostAddress {
   readonly ipv4?: string;
   readonly ipv6?: string;
-  /** For messages: `-advertise`, `EC2 metadata`, `interface eth0`, `gateway of network shop_default`. */
+  /** The source, for messages: `-advertise`, `EC2 metadata`, `interface eth0`, `gateway of network shop_default`. */
   readonly source: string;
-  /** `this-host`: answers this host and its containers only, as a bridge's gateway does. Not given: `everyone`. */
+  /**
+   * `this-host` means that only this host and its containers can reach the address, as with a bridge gateway. The
+   * default is `everyone`.
+   */
   readonly reach?: 'everyone' | 'this-host';
-  /** Why neither family is known, and what to set; nothing is registered at a guess. */
+  /** Explains why no address is known and what to set. The registrator never guesses an address. */
   readonly missing?: { readonly reason: string; readonly hint: string };
 }
 
 export interface RegistratorOptions {
-  /** First part of every service ID; the host name the reference program would see. */
+  /** The first part of every default service ID. It is the host name that gliderlabs/registrator would use. */
   readonly hostname: string;
-  /** Asked at every mapping, so that a changed address reaches the services with the next reconciliation. */
+  /** Called for every mapping, so the next reconciliation applies a changed address to the services. */
   readonly hostAddress: () => HostAddress;
-  /** `-ip`: address of every service. "" = not given. */
+  /** `-ip`: The address of every service, or "" if it is not set. */
   readonly ip: string;
-  /** `-internal`: container address and port instead of the published ones. */
+  /** `-internal`: Registers the container's address and port instead of the published ones. */
   readonly internal: boolean;
-  /** `-explicit`: only ports that a NAME variable applies to. */
+  /** `-explicit`: Registers only the ports that a NAME variable applies to. */
   readonly explicit: boolean;
-  /** `-useIpFromLabel`: name of the label that holds the address. "" = not given. */
+  /** `-useIpFromLabel`: The name of the label that contains the address, or "" if it is not set. */
   readonly useIpFromLabel: string;
-  /** `-tags`: template of tags for every service. "" = none. */
+  /** `-tags`: A template for tags that are added to every service, or "" for none. */
   readonly tags: string;
-  /** Meta for every service: key → template. */
+  /** Metadata templates for every service, by key. */
   readonly meta: Readonly<Record<string, string>>;
   readonly deregister: DeregisterMode;
-  /** `-cleanup`: also remove leftovers of the reference program, by ID pattern and own host name. */
+  /**
+   * `-cleanup`: Also removes leftover services of gliderlabs/registrator, recognized by their ID format and this host
+   * name.
+   */
   readonly importLeftovers: boolean;
-  /** Period of the full reconciliation, ms; jittered by a tenth. `-resync` in ms. */
+  /** `-resync`: The interval of the full reconciliation, in ms. A jitter of 10% is applied. */
   readonly resyncMs: number;
-  /** Networks in order of preference for container addresses. */
+  /** The preferred networks for container addresses, best first. */
   readonly networks: readonly string[];
   readonly naming: NamingPolicy;
-  /** Where the default name comes from, first hit wins. */
+  /** The sources of the default name. The first source that provides a name is used. */
   readonly nameFrom: readonly NameSource[];
-  /** Dotted label namespace: `portolan` reads `portolan.name`, `portolan.80.name`. */
+  /** The namespace of dotted labels. With `portolan`, the labels are `portolan.name` and `portolan.80.name`. */
   readonly namespace: string;
-  /** Container names to register; `*` is any text. Empty = all. */
+  /** Glob patterns for the container names to register. An empty list includes all containers. */
   readonly include: readonly string[];
-  /** Container names never to register. */
+  /** Glob patterns for the container names to exclude. */
   readonly exclude: readonly string[];
-  /** Images never to register, without tag; `*` is any text. */
+  /** Glob patterns for the images to exclude, without tags. */
   readonly excludeImages: readonly string[];
-  /** Terms of `selector.ts`; all must hold. */
+  /** Label selector terms (see `labels/selector.ts`). A container must match all of them. */
   readonly labelSelector: readonly string[];
-  /** Ids (full or at least 12 characters) of containers never to register: the agent's own. */
+  /** The IDs (full or at least 12 characters) of the agent's container, which is never registered. */
   readonly ownContainerIds: readonly string[];
   /** Registers ports that are bound to loopback, for use on the same host only. */
   readonly loopback: boolean;
   readonly checkTarget: CheckTarget;
   /** Mirrors the container's HEALTHCHECK as a check. */
   readonly healthcheck: boolean;
-  /** Status of the mirror while the HEALTHCHECK has not decided. */
+  /** The status of the mirrored check until the HEALTHCHECK has a result. */
   readonly healthStarting: (typeof healthStartings)[number];
-  /** Registers a container with HEALTHCHECK only when it has been healthy. */
+  /** Delays the registration of a container with a HEALTHCHECK until it has been healthy once. */
   readonly delayUntilHealthy: boolean;
-  /** Adds container id, name, image, image tag and engine host as Meta. */
+  /** Adds the container ID, name, image, image tag and engine host as metadata. */
   readonly autoMeta: boolean;
   /** Whether the agent runs script checks. */
   readonly scriptChecks: boolean;
-  /** Whether the engine lets us run commands in containers. */
+  /** Whether the engine allows running commands in containers. */
   readonly execChecks: boolean;
-  /** Own name of the engine in ownership marks; "" = the engine's id from `/info`. */
+  /** Overrides the engine ID in the ownership metadata. With "", the ID from `/info` is used. */
   readonly engineId: string;
-  /** ACL tokens by name; `SERVICE_TOKEN=<name>` picks one. */
+  /** ACL tokens by name. `SERVICE_TOKEN=<name>` selects one. */
   readonly tokens: Readonly<Record<string, string>>;
   /** Environment variables of containers that templates may read as `.Portolan.Env`. */
   readonly envAllow: readonly string[];
-  /** Facts about the host for templates as `.Portolan.Host`: zone, instance, … */
+  /** Host attributes, such as the zone or instance, that templates can read as `.Portolan.Host`. */
   readonly hostMeta: Readonly<Record<string, string>>;
   readonly onStop: StopReaction;
-  /** Restart loops: at `flapsMax` starts within `flapWindowMs` the service stays, critical. 0 = off. */
+  /**
+   * A container that starts `flapsMax` times within `flapWindowMs` is in a restart loop, and its services stay
+   * registered as critical. 0 disables the detection.
+   */
   readonly flapsMax: number;
   readonly flapWindowMs: number;
 }
 
-/** Orchestration agents and the containers that only own a network; by image path without tag. */
+/** The images of orchestration agents and pause containers, as patterns without tags. */
 const excludedImages: readonly string[] = [
   '*amazon-ecs-agent',
   '*amazon-ecs-pause',
@@ -119,16 +128,16 @@ const excludedImages: readonly string[] = [
   'pause',
 ];
 
-/** How often everything is compared although no event asked for it, ms. */
+/** The default interval of the full reconciliation, which runs independently of events, in ms. */
 export const resyncMsDefault = 60_000;
 /**
- * Five starts in five minutes: an engine that restarts a crashing container backs off to one try a minute, and the
- * loop must still be seen then.
+ * The default is five starts in five minutes. The engine backs off to one restart per minute for a crashing container,
+ * and the loop must still be detected at that rate.
  */
 const flapsMaxDefault = 5;
 const flapWindowMsDefault = 300_000;
 
-/** Fills in the defaults; only the host name and the advertised address have none. */
+/** Applies the defaults. Only the host name and the host address are required. */
 export function registratorOptions(
   given: Pick<RegistratorOptions, 'hostname' | 'hostAddress'> & Partial<RegistratorOptions>,
 ): RegistratorOptions {
@@ -171,8 +180,8 @@ export function registratorOptions(
 }
 
 /**
- * Reads `always`, `on-success`, `never` or `keep-critical=<Go duration>`.
- * @throws Error that names the four forms.
+ * Parses `always`, `on-success`, `never` or `keep-critical=<Go duration>`.
+ * @throws Error that lists the four valid forms.
  */
 export function parseDeregisterMode(text: string, parseDurationMs: (text: string) => number): DeregisterMode {
   if (text === 'always' || text === 'on-success' || text === 'never') return { kind: text };

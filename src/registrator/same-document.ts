@@ -1,4 +1,6 @@
-/** Compares the engine's documents in small steps; a container with a large port range has tens of thousands of keys. */
+/**
+ * Compares engine documents incrementally, because a container with a large port range has tens of thousands of keys.
+ */
 
 /** Whether two values that consist of JSON and Maps are deeply equal. The generator yields after each member. */
 export function* comparingDocuments(a: unknown, b: unknown): Generator<void, boolean> {

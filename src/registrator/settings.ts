@@ -1,17 +1,14 @@
 import { parseTemplate, type Template, TemplateError } from './labels/go-template.ts';
 import { parseSelectorTerm, type SelectorTerm } from './labels/selector.ts';
-/**
- * Options made ready for the mapping: checked once, with a sentence for everything that is wrong, and with their
- * templates parsed.
- */
+/** Validates the registrator's options and parses their templates once for use by the mapping. */
 import { sampleDocument } from './labels/template-context.ts';
 import { isUnusableAddress } from './mapping/ip.ts';
 import type { RegistratorOptions } from './options.ts';
 
-/** Below it a full reconciliation would be most of the work, ms. */
+/** The minimum resync interval, in ms. With a shorter interval, full reconciliations would be most of the work. */
 const resyncMsMin = 1_000;
 
-/** Everything wrong with the options, one sentence each that says what to type; empty = good. */
+/** Returns one message with a fix for each invalid option. An empty list means that the options are valid. */
 export function validateRegistratorOptions(options: RegistratorOptions): readonly string[] {
   const problems: string[] = [];
   if (options.hostname === '') problems.push('The host name is empty; set it with -hostname.');
@@ -49,18 +46,18 @@ export function validateRegistratorOptions(options: RegistratorOptions): readonl
   return problems;
 }
 
-/** Options with their templates parsed once; what the mapping reads. */
+/** The options with their templates parsed, as the mapping reads them. */
 export interface Settings extends RegistratorOptions {
   readonly tagsTemplate: Template;
   readonly metaTemplates: readonly (readonly [string, Template])[];
   readonly selector: readonly SelectorTerm[];
-  /** Id of the engine for ownership marks, and its host name. */
+  /** The engine's ID for the ownership metadata, and its host name. */
   readonly engine: { readonly id: string; readonly name: string; readonly podman: boolean };
 }
 
 /**
  * Prepares validated options for the mapping.
- * @throws TemplateError when a template is bad: call {@link validateRegistratorOptions} first.
+ * @throws TemplateError if a template is invalid. Call {@link validateRegistratorOptions} first.
  */
 export function settingsOf(options: RegistratorOptions, engine: Settings['engine']): Settings {
   const sample = sampleDocument(options);

@@ -1,10 +1,10 @@
 /**
- * What is registered beside what this registrator would register: each difference that a client could see, why it is
- * there, and what to set so that it goes. Pure; for those who have another registrator and want to know before they
- * change anything.
+ * Compares the registered services with those that this registrator would register. For each difference that is visible
+ * to clients, it reports the cause and the setting that removes it. The comparison has no side effects, so users of
+ * another registrator can run it before they migrate.
  *
- * Not counted, because nobody finds a service by it: the order of tags, our marks in the metadata, and the variables of
- * checks, which the reference program copies into the metadata.
+ * Differences that do not affect discovery are ignored: the order of tags, Portolan's ownership metadata, and the check
+ * variables that gliderlabs/registrator copies into the metadata.
  */
 import type { HeldService } from '../backend.ts';
 import { containerName } from '../engine/container-facts.ts';
@@ -25,19 +25,19 @@ import {
 } from './service-diff.ts';
 
 export interface Difference extends Finding {
-  /** ID of the service, as it is registered where it is; "" for what concerns all. */
+  /** The service ID, as currently registered if the service exists. It is "" if the difference affects all services. */
   readonly service: string;
-  /** Name of its container; "" when none runs. */
+  /** The name of the service's container, or "" if no container is running. */
   readonly container: string;
 }
 
 export interface Comparison {
-  /** Services that would be registered. */
+  /** The number of services that would be registered. */
   readonly wanted: number;
-  /** Those of them in which a client sees no difference. */
+  /** The number of those services that look the same to clients. */
   readonly same: number;
   readonly differences: readonly Difference[];
-  /** Services that no registrator made here: nothing changes for them. */
+  /** Services that no registrator on this host created. They are not affected. */
   readonly others: readonly HeldService[];
 }
 
@@ -100,17 +100,20 @@ export function compare({ settings, containers }: Survey, registered: ReadonlyMa
   return { wanted: wanted.length, same, differences, others };
 }
 
-/** A cause, and all it concerns. */
+/** One cause of differences and the services that it affects. */
 export interface Cause extends Finding {
   readonly services: readonly { readonly id: string; readonly container: string }[];
 }
 
-/** Names the cause of a difference: what one flag settles for all services is one cause, a label is for one service. */
+/**
+ * Returns a grouping key for the cause of a difference. Differences that one flag fixes share a key, while those that
+ * need a label have one key per service.
+ */
 export function causeOf({ service, what, registered, portolan, because, set }: Difference): string {
   return JSON.stringify([set[0]?.what === 'flag' ? '' : service, what, registered, portolan, because, set]);
 }
 
-/** Differences with one cause told as one. */
+/** Groups differences by cause. */
 export function byCause(differences: readonly Difference[]): readonly Cause[] {
   const causes = new Map<string, Cause & { readonly services: { id: string; container: string }[] }>();
   for (const difference of differences) {
@@ -126,8 +129,8 @@ export function byCause(differences: readonly Difference[]): readonly Cause[] {
 type Wanted = Omit<Pair, 'held'>;
 
 /**
- * Every service that would be registered. Of containers that ask for one ID only one has it; who is chance in both
- * programs, so whoever has it now counts.
+ * Returns every service that would be registered. If several containers request the same ID, both registrators pick an
+ * arbitrary one, so the container that currently owns the ID is used.
  */
 function firstOfEach(containers: readonly Surveyed[], registered: ReadonlyMap<string, HeldService>): Wanted[] {
   const byId = new Map<string, Wanted>();
@@ -141,14 +144,17 @@ function firstOfEach(containers: readonly Surveyed[], registered: ReadonlyMap<st
   return [...byId.values()];
 }
 
-/** An ID of the reference program: `<host name>:<container>:<port>[:udp]`. */
+/** Parses a gliderlabs/registrator service ID: `<host name>:<container>:<port>[:udp]`. */
 function parseId(id: string): { host: string; container: string; port: string } | undefined {
   const [, host, container, port, udp] = /^(.+?):([A-Za-z0-9][A-Za-z0-9_.-]+):([0-9]+)(:udp)?$/.exec(id) ?? [];
   if (host === undefined || container === undefined || port === undefined) return undefined;
   return { host, container, port: `${port}/${udp === undefined ? 'tcp' : 'udp'}` };
 }
 
-/** The host name under which most of these containers are registered; our own when it is one of them, or there is none. */
+/**
+ * Returns the host name under which most of these containers are registered. Returns the configured host name if any
+ * container uses it or none is registered.
+ */
 function hostNameOf(
   wanted: readonly Wanted[],
   registered: ReadonlyMap<string, HeldService>,
@@ -188,7 +194,10 @@ function unregistered(surveyed: Surveyed, service: DesiredService, pairs: readon
   return { ...finding, because, set: [ignore] };
 }
 
-/** What a registrator made and nothing runs for any more; undefined when it was made by somebody else. */
+/**
+ * Describes a service that a registrator created but that no longer matches a container. Returns undefined if no
+ * registrator created it.
+ */
 function leftOver(
   held: HeldService,
   { settings, containers }: Survey,
@@ -198,7 +207,7 @@ function leftOver(
   const owner = ownershipOf(held);
   const id = parseId(held.id);
   const isOurs = owner?.engine === settings.engine.id;
-  // Of a registrator in a container that was made anew, which had another host name.
+  // A duplicate remains when a registrator's container is recreated with a different host name.
   const isDouble =
     id !== undefined &&
     pairs.some((pair) => containerName(pair.surveyed.inspect) === id.container && isSamePlace(held, pair.held));
@@ -218,7 +227,8 @@ function leftOver(
     : running === undefined
       ? `left behind: no container ${id?.container ?? ''} runs here`.replace('  ', ' ')
       : 'left behind: its container is registered otherwise now';
-  // With our mark it goes by itself; -cleanup knows the others by the host name.
+  // A service with Portolan's ownership metadata is removed automatically. -cleanup recognizes other services by the
+  // host name in their ID.
   const isCleaned = isTheirs && id.host === settings.hostname;
   if (isOurs || (isCleaned && settings.importLeftovers)) {
     return { container, finding: { ...finding, because: `${why}; Portolan removes it when it starts`, set: [] } };

@@ -1,4 +1,7 @@
-/** What a registrator with these settings would make of the containers that run now. Nothing is written anywhere. */
+/**
+ * Computes the services that a registrator with the given settings would register for the running containers, without
+ * writing anything.
+ */
 import type { Clock, ContainerInspect, DockerEngine } from '../../interfaces/index.ts';
 import { isRunning } from '../engine/container-facts.ts';
 import { EngineReader, type TaskAddressOf } from '../engine/inspector.ts';
@@ -6,7 +9,7 @@ import { mapContainer, type Mapping } from '../mapping/map-container.ts';
 import type { RegistratorOptions } from '../options.ts';
 import { type Settings, settingsOf } from '../settings.ts';
 
-/** A container that runs, and what it would become. */
+/** A running container and the services that it maps to. */
 export interface Surveyed {
   readonly inspect: ContainerInspect;
   readonly mapping: Mapping;
@@ -25,8 +28,9 @@ export interface SurveyParts {
 }
 
 /**
- * Makes a function that looks at the engine each time it is called; it rejects when the engine does not answer.
- * @param stopping ends a look that is under way.
+ * Creates a function that reads the engine's containers on each call. That function rejects if the engine does not
+ * respond.
+ * @param stopping Aborts a call that is in progress.
  */
 export function createSurveyor(parts: SurveyParts, stopping: AbortSignal): () => Promise<Survey> {
   const reader = new EngineReader(parts, stopping);
@@ -35,7 +39,7 @@ export function createSurveyor(parts: SurveyParts, stopping: AbortSignal): () =>
     const containers: Surveyed[] = [];
     for (const { Id: id } of await reader.list({ all: false })) {
       const inspect = await reader.inspect(id);
-      // It may have ended since the list was made.
+      // The container may have exited since it was listed.
       if (inspect === undefined || !isRunning(inspect)) continue;
       containers.push({ inspect, mapping: mapContainer(await reader.factsOf(inspect, undefined), settings) });
     }

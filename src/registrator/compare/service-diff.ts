@@ -1,6 +1,6 @@
 /**
- * What a client sees differ between a service as it is registered and as this registrator would register it: each with
- * why, and what to set to have it as it is.
+ * Lists the client-visible differences between a registered service and the service that this registrator would
+ * register. Each difference includes its cause and the settings that preserve the current value.
  */
 import { type CheckDefinition, checkTypeOf } from '../../model/index.ts';
 import type { HeldService } from '../backend.ts';
@@ -17,16 +17,16 @@ import type { Surveyed } from './dry-run.ts';
 export interface Finding {
   /** `service` (one side has none), `host name`, `id`, `name`, `address`, `port`, `tag`, `metadata KEY` or `check`. */
   readonly what: string;
-  /** What a client finds now; "" for nothing. */
+  /** The current value, or "" if there is none. */
   readonly registered: string;
-  /** What it would find; "" for nothing. */
+  /** The value that Portolan would register, or "" if there is none. */
   readonly portolan: string;
   readonly because: string;
-  /** Ways to have what is registered now, the most usual first; empty when nothing does. */
+  /** The settings that preserve the current value, most common first. Empty if no setting does. */
   readonly set: readonly Setting[];
 }
 
-/** One service on both sides. */
+/** A desired service and its registered counterpart. */
 export interface Pair {
   readonly surveyed: Surveyed;
   readonly service: DesiredService;
@@ -35,7 +35,7 @@ export interface Pair {
 
 export const publishedTwice = 'the port is published several times; registrator registers one of them';
 
-/** @param pairs all services that are on both sides: what all of them have comes from a flag. */
+/** @param pairs All matched services. A value that they all share is attributed to a flag. */
 export function differencesOf(pair: Pair, pairs: readonly Pair[], settings: Settings): readonly Finding[] {
   return [
     ...nameOf(pair, settings),
@@ -50,16 +50,16 @@ export function decisionOf({ decisions }: DesiredService, what: string): Decisio
   return decisions.find((each) => each.what === what) ?? { what, value: '', because: '', set: [] };
 }
 
-/** The labels that decide a value, with another value. */
+/** Returns the label that controls a decision, set to `value`. */
 export function labelsWith({ set }: Decision, value: string): readonly Setting[] {
   const label = set.find(({ what }) => what === 'label');
   return label === undefined ? [] : [byLabel(label.name, value)];
 }
 
-/** Port inside the container. */
+/** Returns the port inside the container. */
 export const portIn = ({ port }: DesiredService): number => Number.parseInt(port, 10);
 
-/** `SERVICE_80_` where the container registers several ports, else `SERVICE_`. */
+/** Returns a prefix such as `SERVICE_80_` if the container registers several ports, and `SERVICE_` otherwise. */
 export function prefixOf({ mapping }: Surveyed, service: DesiredService): string {
   return mapping.services.some((each) => portIn(each) !== portIn(service)) ? `SERVICE_${portIn(service)}_` : 'SERVICE_';
 }
@@ -100,7 +100,7 @@ function placeOf({ surveyed, service, held }: Pair): Finding[] {
     return [{ what: 'address', registered, portolan, because, set }];
   }
   const findings: Finding[] = [];
-  // A label of the container goes before the flag.
+  // A container label takes precedence over the flag.
   const isLabel = /^(?:label|env) /.test(decision.because);
   const ways = (value: string): Setting[] => [
     ...(isLabel ? [] : [byFlag('ip', value)]),
@@ -131,7 +131,7 @@ function placeOf({ surveyed, service, held }: Pair): Finding[] {
     findings.push({ what: 'port', registered: String(held.port), portolan: String(port), because, set: [] });
   }
   const six = taggedAddresses?.['lan_ipv6']?.Address ?? '';
-  // An address that is IPv6 itself is told above.
+  // A difference in a primary IPv6 address was already reported above.
   if ((held.besides ?? '') !== six && six !== address) {
     const because =
       six === ''
@@ -145,7 +145,7 @@ function placeOf({ surveyed, service, held }: Pair): Finding[] {
 function tagsOf({ service, held }: Pair, pairs: readonly Pair[], settings: Settings): Finding[] {
   const { enableTagOverride } = service.definition;
   const tags = service.definition.tags ?? [];
-  // Then they are other people's to change.
+  // With tag override enabled, other API clients may change the tags.
   if (enableTagOverride === true) return [];
   const decision = decisionOf(service, 'tags');
   const list = (all: readonly string[]): string => all.map((tag) => tag.replaceAll(',', String.raw`\,`)).join(',');
@@ -167,7 +167,7 @@ function tagsOf({ service, held }: Pair, pairs: readonly Pair[], settings: Setti
   ];
 }
 
-/** Metadata that says something of the service; the rest steers registrators. */
+/** Returns whether a metadata key describes the service. The other keys control registrators. */
 function isTold(key: string): boolean {
   const marks: readonly string[] = Object.values(metaKeys);
   return !marks.includes(key) && !controlKeys.includes(key) && !/^(?:check|template)_/.test(key);
@@ -208,7 +208,7 @@ function checksOf({ surveyed, service, held }: Pair, { scriptChecks }: Settings)
     const type = checkTypeOf(check);
     const there = left.get(id);
     left.delete(id);
-    // Before 1.7 agents did not tell the type.
+    // Consul agents before 1.7 do not report the check type.
     if (there !== undefined && (there.type === '' || there.type === type)) continue;
     const isHealth = check.id === fedCheckId.health(service.id);
     const { because, set } = decisionOf(service, `check ${check.id}`);
@@ -220,7 +220,7 @@ function checksOf({ surveyed, service, held }: Pair, { scriptChecks }: Settings)
       set: isHealth ? [byLabel(`${prefix}CHECK_HEALTH`, 'false')] : set,
     });
   }
-  // These say what a registrator of ours has seen since: a pause, a refusal.
+  // These checks record runtime events, such as a pause or a rejected registration, and are not differences.
   for (const seen of [fedCheckId.state(held.id), fedCheckId.note(held.id, '')]) left.delete(seen);
   for (const { type } of left.values()) {
     const finding = { what: 'check', registered: type === '' ? 'yes' : type, portolan: '' };

@@ -1,6 +1,6 @@
 /**
- * What the mapping is told about one container, and small readings of it that several mechanisms share. Facts are
- * documents of the engine and nothing else: equal facts give equal services, always.
+ * Defines the input of the mapping for one container, and shared accessors for it. The facts are plain engine
+ * documents, so equal facts always produce equal services.
  */
 import type { ContainerInspect, NetworkInspect } from '../../interfaces/index.ts';
 import type { ContainerPort } from '../mapping/container-port.ts';
@@ -10,28 +10,36 @@ export interface ContainerFacts {
   /** The container whose network this one uses (`container:` mode); undefined when it could not be found. */
   readonly owner?: ContainerInspect;
   /**
-   * What kinds its networks are (or its owner's), by name. Asked only where that decides something; a network that the
-   * engine would not tell about is missing.
+   * The inspected networks of the container or its network owner, by name. They are fetched only if they affect the
+   * mapping, and a network that the engine refuses to inspect is omitted.
    */
   readonly networks?: ReadonlyMap<string, NetworkInspect>;
-  /** What swarm's mesh publishes for its service; undefined when it is no such container, or only managers know. */
+  /**
+   * The ports that swarm's routing mesh publishes for the container's service. Undefined if the container is not in the
+   * mesh or the engine is not a manager.
+   */
   readonly mesh?: readonly MeshPort[];
-  /** Address of its ECS task, which has a network interface that the engine does not know. */
+  /** The address of the container's ECS task, whose network interface the engine does not manage. */
   readonly task?: { readonly ipv4?: string; readonly ipv6?: string };
-  /** Repository tags of the image, asked for when the container was started by image id. */
+  /** The repository tags of the image. They are fetched if the container was started by image ID. */
   readonly imageTags?: readonly string[];
-  /** Whether the container has been healthy in this run, as far as we have seen (delay until healthy). */
+  /**
+   * Whether the container has been observed healthy since it last started. Used to delay registration until it is
+   * healthy.
+   */
   readonly everHealthy?: boolean;
-  /** Why the service is critical whatever its checks say: paused, restart loop, stopping, exit code. */
+  /**
+   * The reason why the service is critical regardless of its checks: paused, restart loop, stopping or an exit code.
+   */
   readonly note?: string;
 }
 
 export interface MeshPort extends ContainerPort {
-  /** Port of every node. */
+  /** The port that is published on every swarm node. */
   readonly publishedPort: number;
 }
 
-/** Labels by which orchestrators tell what a container is to them. */
+/** The labels that orchestrators set on their containers. */
 export const composeLabels = {
   project: 'com.docker.compose.project',
   service: 'com.docker.compose.service',
@@ -46,14 +54,14 @@ export const ecsLabels = {
   container: 'com.amazonaws.ecs.container-name',
 } as const;
 
-/** Length of a container id as people see it. */
+/** The length of a container ID as the Docker CLI displays it. */
 export const shortIdLength = 12;
 
 export function shortId(id: string): string {
   return id.slice(0, shortIdLength);
 }
 
-/** Name without the engine's leading slash; the short id when the engine gives none. */
+/** Returns the name without the engine's leading slash, or the short ID if the container has no name. */
 export function containerName(inspect: ContainerInspect): string {
   const name = (inspect.Name ?? '').replace(/^\//, '');
   return name === '' ? shortId(inspect.Id) : name;
@@ -63,19 +71,19 @@ export function labelsOf(inspect: ContainerInspect): Readonly<Record<string, str
   return inspect.Config?.Labels ?? {};
 }
 
-/** `bridge` also for the engine's word `default` and for none. */
+/** Returns `bridge` if the mode is `default` or empty. */
 export function networkModeOf(inspect: ContainerInspect): string {
   const mode = inspect.HostConfig?.NetworkMode ?? '';
   return mode === '' || mode === 'default' ? 'bridge' : mode;
 }
 
-/** Name or id behind `container:`; undefined in other modes. */
+/** Returns the name or ID after `container:`, or undefined in other network modes. */
 export function networkOwnerOf(inspect: ContainerInspect): string | undefined {
   const mode = networkModeOf(inspect);
   return mode.startsWith('container:') ? mode.slice('container:'.length) : undefined;
 }
 
-/** Whether it runs now, so that its runtime ports mean something (last row). */
+/** Returns whether the container is running. Its runtime ports are valid only then. */
 export function isRunning(inspect: ContainerInspect): boolean {
   const state = inspect.State;
   return state?.Running === true && state.Restarting !== true && state.Dead !== true;
@@ -88,7 +96,7 @@ export function hasHealthcheck(inspect: ContainerInspect): boolean {
   return test !== undefined && test !== null && test.length > 0 && test[0] !== 'NONE';
 }
 
-/** One `*` glob over the whole text. */
+/** Matches the whole text against a glob in which `*` is the only wildcard. */
 export function matchesGlob(pattern: string, text: string): boolean {
   const [first = '', ...middle] = pattern.split('*');
   const last = middle.pop();

@@ -1,20 +1,23 @@
 /**
- * The engine's event stream, kept alive: subscribe from the last seen event on, say when the subscription stands (then
- * the containers are listed), hand on events, and begin again with growing waits whenever it ends. Events only say
- * which container to look at.
+ * Maintains the subscription to the engine's event stream. It resumes after the last received event and reconnects with
+ * backoff whenever the stream ends. The caller lists the containers each time the subscription opens. An event only
+ * identifies the container to inspect.
  */
 import { type Clock, type DockerEngine, type EngineEvent, type Random, sleep } from '../../interfaces/index.ts';
 import { Backoff } from '../reconcile/retry.ts';
 
-/** Waits between tries to reach the engine, ms. */
+/** The initial and maximum reconnect delays, in ms. */
 const reconnectFirstMs = 100;
 const reconnectMaxMs = 30_000;
-/** A stream that lived so long was a good one, and the next try comes soon, ms; others may end at once for ever. */
+/**
+ * The backoff is reset after a stream has stayed open this long, in ms. Streams that keep closing immediately continue
+ * to back off.
+ */
 const stableMs = 5_000;
 
 /**
- * Everything that can change what is registered. Podman has other words for some: `remove` for `destroy`, and in the
- * filters before 4.4 `died` for `die`.
+ * The events that can change a registration. Podman uses `remove` for `destroy`, and its filters before 4.4 use `died`
+ * for `die`.
  */
 const watchedEvents: readonly string[] = [
   'start',
@@ -36,9 +39,12 @@ const watchedEvents: readonly string[] = [
 ];
 
 export interface EngineFeedHandlers {
-  /** Before each subscription; a rejection counts as a failed try. */
+  /** Called before each subscription. A rejection counts as a failed attempt. */
   prepare(signal: AbortSignal): Promise<void>;
-  /** List the containers now. Twice for one subscription where the engine is late to confirm it. */
+  /**
+   * Called when the containers should be listed. It is called twice for one subscription if the engine confirms it
+   * late.
+   */
   opened(): void;
   lost(error: Error): void;
   event(event: EngineEvent): void;
@@ -97,13 +103,13 @@ export class EngineFeed {
     }
   }
 
-  /** Breaks the stream, which looks alive but is not, so that it is opened anew. */
+  /** Aborts a stream that is open but no longer delivers events, so that it is reopened. */
   restart(reason: Error): void {
     this.#stream?.abort(reason);
   }
 }
 
-/** The cursor just behind an event, `seconds.nanoseconds`: `since` is inclusive. */
+/** Returns the cursor one nanosecond after an event, as `seconds.nanoseconds`, because `since` is inclusive. */
 function after(timeNano: string): string | undefined {
   if (!/^\d{1,19}$/.test(timeNano)) return undefined;
   const next = (BigInt(timeNano) + 1n).toString().padStart(10, '0');

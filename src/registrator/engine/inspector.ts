@@ -1,6 +1,6 @@
 /**
- * Asks the engine, each time with a deadline: who it is, which containers there are, and the facts about one of them
- * that the mapping needs.
+ * Reads the engine's identity, its container list and the facts that the mapping needs for each container. Every
+ * request has a timeout.
  */
 import {
   type Clock,
@@ -19,16 +19,16 @@ import { withDeadline } from '../reconcile/retry.ts';
 import type { Settings } from '../settings.ts';
 import { type ContainerFacts, labelsOf, networkModeOf, networkOwnerOf, swarmLabels } from './container-facts.ts';
 
-/** Deadline of one request to the engine, ms; a list of many hundred containers takes about one second. */
+/** The timeout of one engine request, in ms. Listing many hundreds of containers takes about one second. */
 const engineTimeoutMs = 20_000;
-/** Image names remembered; beyond it all are forgotten and asked for again. */
+/** The maximum number of cached images. The cache is cleared when it is full. */
 const imagesMax = 1_000;
-/** Networks remembered, likewise. */
+/** The maximum number of cached networks. The cache is cleared when it is full. */
 const networksMax = 1_000;
-/** Networks of every engine, whose kinds are known. */
+/** The predefined networks, whose drivers are known without a request. */
 const builtInNetworks: ReadonlySet<string> = new Set(['bridge', 'host', 'none', ingressNetwork]);
 
-/** Asks somebody else than the engine; undefined when nobody knows. */
+/** Looks up a task's address outside the engine. Returns undefined if it is unknown. */
 export type TaskAddressOf = (
   containerId: string,
   signal: AbortSignal,
@@ -63,7 +63,7 @@ export class EngineReader {
     return this.#engine.endpoint;
   }
 
-  /** Who the engine is; one that hides `/info` is known by its endpoint. */
+  /** Returns the engine's identity. If `/info` is blocked, the endpoint identifies the engine. */
   async identify(signal: AbortSignal = this.#stopping): Promise<Settings['engine']> {
     const [info, version] = await Promise.all([
       this.#visible(this.#ask('info', (own) => this.#engine.info(own), signal)),
@@ -79,12 +79,12 @@ export class EngineReader {
     };
   }
 
-  /** All containers, or those that run, are paused or restart. */
+  /** Lists all containers, or only those that are running, paused or restarting. */
   list(which: { readonly all: boolean }): Promise<readonly ContainerSummary[]> {
     return this.#ask('list of containers', (signal) => this.#engine.listContainers(which, signal));
   }
 
-  /** undefined when there is no such container. */
+  /** Returns undefined if the container does not exist. */
   async inspect(id: string): Promise<ContainerInspect | undefined> {
     try {
       return await this.#ask('inspect', (signal) => this.#engine.inspectContainer(id, signal));
@@ -95,9 +95,9 @@ export class EngineReader {
   }
 
   /**
-   * What kinds the container's networks are, where that decides something: the engine lists no ports at all, which it
-   * does for networks on the LAN, for internal ones, and for containers without ports. A network never changes its
-   * kind, so each is asked for once.
+   * Inspects the container's networks if the engine lists no ports for it. That happens for LAN networks, internal
+   * networks and containers without ports, and the mapping must distinguish these cases. A network's type never
+   * changes, so the results are cached.
    */
   async #networksOf({ NetworkSettings: settings }: ContainerInspect): Promise<ContainerFacts['networks']> {
     const attached = Object.entries(settings?.Networks ?? {}).filter(([name]) => !builtInNetworks.has(name));
@@ -116,7 +116,9 @@ export class EngineReader {
     return known;
   }
 
-  /** Ports that swarm's mesh publishes for the container's service, when the engine is a manager and may tell. */
+  /**
+   * Returns the ports that swarm's routing mesh publishes for the container's service. Only a manager can provide them.
+   */
   async #meshOf(inspect: ContainerInspect): Promise<ContainerFacts['mesh']> {
     const service = labelsOf(inspect)[swarmLabels.service];
     if (service === undefined || !Object.hasOwn(inspect.NetworkSettings?.Networks ?? {}, ingressNetwork))
@@ -129,7 +131,7 @@ export class EngineReader {
     );
   }
 
-  /** The answer, or undefined where the engine (or a proxy before it) refuses one. */
+  /** Returns the response, or undefined if the engine or a socket proxy rejects the request. */
   async #visible<T>(answer: Promise<T>): Promise<T | undefined> {
     try {
       return await answer;
@@ -166,7 +168,7 @@ export class EngineReader {
     const known = this.#images.get(image);
     if (known !== undefined) return known;
     const found = await this.#visible(this.#ask('image', (signal) => this.#engine.inspectImage(image, signal)));
-    // Unseen, the name comes from the id, as in the reference program.
+    // If the image cannot be inspected, the name is derived from its ID, as in gliderlabs/registrator.
     if (found === undefined) return undefined;
     if (this.#images.size >= imagesMax) this.#images.clear();
     this.#images.set(image, found.RepoTags ?? []);
@@ -178,7 +180,7 @@ export class EngineReader {
   }
 }
 
-/** Podman answers 500 where Docker answers 404. */
+/** Podman returns 500 for an unknown container, while Docker returns 404. */
 function isUnknownContainer(error: unknown): boolean {
   if (!(error instanceof EngineError)) return false;
   return error.statusCode === 404 || (error.statusCode === 500 && /no such container/i.test(error.message));

@@ -1,16 +1,19 @@
 /**
- * The part of Go's `text/template` that tag templates use: text with `{{ }}` actions — fields, variables, pipelines,
- * function calls, `if`, `range`, `with`, comments, trim markers. A template is parsed and its field names are checked
- * at start-up, so that a typing error ends the start and not the first registration. Templates reach nothing but their
- * document: `httpGet` is refused.
+ * Implements the subset of Go's `text/template` that tag templates use: fields, variables, pipelines, function calls,
+ * `if`, `range`, `with`, comments and trim markers. Templates are parsed and their field names are validated at
+ * startup, so a typo fails startup instead of the first registration. A template can read only its document, and
+ * `httpGet` is rejected.
  *
- * No library: the one on npm wraps Go's own engine.
+ * No library is used, because the one on npm wraps Go's implementation.
  */
 import { stepsPerItem, TemplateBudget, TemplateError } from './template-budget.ts';
 
 export { TemplateError };
 
-/** What a template reads. Objects are structures, where a wrong field is an error; `Map`s are maps. */
+/**
+ * The data that a template reads. Objects act as Go structs, where an unknown field is an error, and `Map`s act as Go
+ * maps.
+ */
 export type TemplateValue =
   | string
   | number
@@ -23,19 +26,19 @@ export type TemplateValue =
 /** A parsed template; `render` throws TemplateError when the data does not fit. */
 export interface Template {
   readonly text: string;
-  /** @param budget shared by the templates that are limited together. */
+  /** @param budget Shared by the templates that have a common limit. */
   render(document: TemplateValue, budget?: TemplateBudget): string;
 }
 
-/** Longest output of one template, characters: more is a runaway `range`, not a tag list. */
+/** The maximum output of one template, in characters. Longer output indicates a runaway `range`. */
 const outputLengthMax = 64 * 1024;
-/** Deepest nesting of actions and parentheses. */
+/** The maximum nesting depth of actions and parentheses. */
 const depthMax = 64;
-/** Words of one action; each command of a pipeline adds a level of recursion. */
+/** The maximum number of words in one action. Each command of a pipeline adds a level of recursion. */
 const wordsMax = 1_000;
-/** Characters of a search string that can be compared in one step. */
+/** The number of characters of a search string that can be compared in one step. */
 const comparedPerStep = 32;
-/** Steps for an exception that a function catches. */
+/** The cost, in steps, of an exception that a function catches. */
 const stepsPerException = 1_000;
 
 type Expression =
@@ -71,7 +74,7 @@ type Node =
 
 /**
  * Parses a template and checks its field names against `sample`, a document with every field.
- * @throws TemplateError that says what is wrong and where.
+ * @throws TemplateError with the problem and its position.
  */
 export function parseTemplate(text: string, sample: TemplateValue, parseBudget = new TemplateBudget()): Template {
   parseBudget.spend(text.length * stepsPerItem);
@@ -102,7 +105,7 @@ type Token =
 interface Word {
   readonly kind: 'string' | 'number' | 'word' | 'variable' | 'field' | 'symbol';
   readonly text: string;
-  /** Whether white space stands before it: `.A.B` is a chain, `.A .B` two operands. */
+  /** Whether whitespace precedes the word. `.A.B` is a field chain, while `.A .B` is two operands. */
   readonly spaced: boolean;
 }
 
@@ -200,7 +203,7 @@ class Parser {
     return nodes;
   }
 
-  /** Nodes up to the matching `end` or `else`, which stays the current action. */
+  /** Parses nodes up to the matching `end` or `else`, which remains the current action. */
   #block(): { nodes: Node[]; ended: 'end' | 'else' | undefined } {
     const nodes: Node[] = [];
     const scope = this.#variables.length;
@@ -323,7 +326,7 @@ class Parser {
     }
   }
 
-  /** One command of a pipeline; `piped` becomes its last argument. */
+  /** Parses one command of a pipeline. `piped` becomes its last argument. */
   #command(piped: Expression | undefined): Expression {
     const first = this.#peek();
     if (first?.kind === 'word' && !['true', 'false', 'nil'].includes(first.text)) {
@@ -420,7 +423,7 @@ class Parser {
 
 // --- check at start-up -----------------------------------------------------------------------------------------
 
-/** Walks every field chain that starts at the root document; inside `with` and `range` the dot is something else. */
+/** Validates every field chain that starts at the root document. Inside `with` and `range`, the dot is not the root. */
 function checkFields(nodes: readonly Node[], root: TemplateValue): void {
   const expression = (value: Expression, dotIsRoot: boolean): void => {
     if (value.kind === 'call') for (const arg of value.args) expression(arg, dotIsRoot);
@@ -457,7 +460,7 @@ function checkFields(nodes: readonly Node[], root: TemplateValue): void {
 
 interface Scope {
   readonly dot: TemplateValue;
-  /** Innermost last. */
+  /** The innermost scope is last. */
   readonly variables: readonly Map<string, TemplateValue>[];
   readonly budget: TemplateBudget;
 }
@@ -544,7 +547,7 @@ function evaluate(value: Expression, scope: Scope): TemplateValue {
   }
 }
 
-/** Pays for reading the whole value, and returns it. */
+/** Charges the budget for reading the whole value, and returns the value. */
 function paidFor(value: TemplateValue, budget: TemplateBudget): TemplateValue {
   if (typeof value !== 'object') {
     budget.spend(typeof value === 'string' ? 1 + value.length : 1);
@@ -557,7 +560,7 @@ function paidFor(value: TemplateValue, budget: TemplateBudget): TemplateValue {
   return value;
 }
 
-/** A value for an error message. Collections are only named, because they may be large. */
+/** Describes a value for an error message. Only the type of a collection is given, because it may be large. */
 function describe(value: TemplateValue): string {
   if (typeof value !== 'object') return format(value).slice(0, 100);
   if (isMap(value)) return 'a map';
@@ -583,14 +586,14 @@ function isList(value: TemplateValue): value is readonly TemplateValue[] {
   return Array.isArray(value);
 }
 
-/** Go's truth: not zero, not empty. */
+/** Implements Go's truthiness: a value is true unless it is zero or empty. */
 function truth(value: TemplateValue): boolean {
   if (isMap(value)) return value.size > 0;
   if (isList(value)) return value.length > 0;
   return typeof value === 'object' ? true : Boolean(value);
 }
 
-/** Go's `%v` of the kinds we have. */
+/** Formats a value like Go's `%v`. */
 function format(value: TemplateValue): string {
   if (value === undefined) return '';
   if (isMap(value))
@@ -605,13 +608,16 @@ function format(value: TemplateValue): string {
 // --- functions -------------------------------------------------------------------------------------------------
 
 interface FunctionDefinition {
-  /** Fewest and most arguments. */
+  /** The minimum and maximum number of arguments. */
   readonly args: readonly [number, number];
-  /** The arguments are paid for; a function pays itself for what may exceed their size. */
+  /**
+   * The caller has charged the budget for the arguments. The function must charge for any work that can exceed their
+   * size.
+   */
   readonly call: (args: readonly TemplateValue[], budget: TemplateBudget) => TemplateValue;
   /** The function reads at most one element of a collection. */
   readonly isLookup?: true;
-  /** For `and` and `or`, which stop at the first argument that decides. */
+  /** Used by `and` and `or`, which short-circuit. */
   readonly lazy?: (args: readonly Expression[], evaluateArg: (arg: Expression) => TemplateValue) => TemplateValue;
 }
 
@@ -632,7 +638,7 @@ function list(value: TemplateValue): readonly TemplateValue[] {
   return value;
 }
 
-/** The element; negative counts from the end, out of range clamps. */
+/** Returns the element at `index`. A negative index counts from the end, and an out-of-range index is clamped. */
 function clamped(index: number, values: readonly TemplateValue[]): TemplateValue {
   if (values.length === 0) return '';
   const at = index < 0 ? values.length + index : index;

@@ -1,9 +1,9 @@
 /**
- * What each label of a container does, for the manual (`docs/containers.md`), in the manual's order. A test holds that it
- * names the keys in `controlKeys` and `checkWords`, no more and no fewer.
+ * Describes each container label for the manual (`docs/containers.md`), in the manual's order. A test verifies that the
+ * entries match the keys in `controlKeys` and `checkWords` exactly.
  */
 
-/** Label, as one writes it → sentence. Further labels of the same effect stand behind it, after commas. */
+/** Maps an example label to its description. Related labels share one entry and are separated by commas. */
 export const labelHelp: Readonly<Record<string, string>> = {
   'SERVICE_NAME=shop': 'name; `a,b` gives two services. With several ports a general name gets `-PORT`',
   'SERVICE_ALIAS=db': 'a second name that follows the health of the first',

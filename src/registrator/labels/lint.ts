@@ -1,7 +1,8 @@
 import type { ContainerInspect } from '../../interfaces/index.ts';
 /**
- * What people wrote for us and nothing here reads: an unknown `SERVICE_CHECK_…`, two keys in one, `SERVIEC_NAME`, a port
- * that is not there. Any other key is metadata and right as it is, so only what is surely or nearly one of ours is told.
+ * Finds likely mistakes in labels and variables: an unknown `SERVICE_CHECK_…`, two keys combined into one, a typo such
+ * as `SERVIEC_NAME`, or a port that does not exist. Any other key is valid metadata, so only keys that clearly or
+ * nearly match a registrator key are reported.
  */
 import { editDistance } from '../../lib/index.ts';
 import { labelsOf } from '../engine/container-facts.ts';
@@ -11,14 +12,14 @@ import type { Notes } from '../mapping/notes.ts';
 import { type Candidate, hostPortsOf } from '../mapping/service-candidate.ts';
 import { type Applied, controlKeys, type Variable, type Variables, variablePrefix } from './parse.ts';
 
-/** Variables of one service that are no metadata and mean nothing either: a sentence each, with what to write. */
+/** Returns a message with a suggested fix for each variable of a service that is neither metadata nor a known key. */
 export function misreadOf(applied: Applied): readonly string[] {
   return [...applied.all()].flatMap((variable): readonly string[] => {
     const { key, source } = variable;
     const check = /^check_(?:\d+_)?(.*)$/.exec(key)?.[1];
     if (check !== undefined) {
       if (checkWords.includes(check) || /^header_./.test(check)) return [];
-      // Surely wrong, so any word one letter off may be meant.
+      // The key is certainly invalid, so any word within one edit is suggested.
       const near = checkWords.find((word) => editDistance(check, word, 1) === 1);
       const hint = near === undefined ? '' : `; did you mean ${renamed(variable, check, near)}?`;
       return [`${source}: there is no such check or option of one${hint}`];
@@ -35,7 +36,7 @@ export function misreadOf(applied: Applied): readonly string[] {
   });
 }
 
-/** `name_ignore` is `name` and `ignore`. */
+/** Splits a key that combines two control keys, such as `name_ignore`. */
 function twoKeys(key: string): readonly [string, string] | undefined {
   if (controlKeys.includes(key)) return undefined;
   for (const first of controlKeys) {
@@ -45,7 +46,7 @@ function twoKeys(key: string): readonly [string, string] | undefined {
   return undefined;
 }
 
-/** Notes a container's labels and variables that are close to ours; what they do stays as it is. */
+/** Adds a note for each label or variable that looks like a misspelled registrator key. Its effect does not change. */
 export function* notingMisspelt(
   inspect: ContainerInspect,
   variables: Variables,
@@ -87,14 +88,14 @@ export function* notingMisspelt(
   }
 }
 
-/** The variable's name with another word in the place of `part`, which stands at its end. */
+/** Returns the variable's name with its trailing `part` replaced by `word`. */
 function renamed({ name, dotted }: Variable, part: string, word: string): string {
   return name.slice(0, name.length - part.length) + (dotted ? word.replaceAll('_', '.') : word.toUpperCase());
 }
 
 /**
- * The key that somebody mistyped. Short words are near to too many others (`game` is not `name`), so there only swapped
- * letters and a missing or added `s` count.
+ * Returns the control key that `word` probably misspells. Short words are close to too many others (`game` is not a
+ * typo of `name`), so for them only swapped letters and a missing or extra `s` count.
  */
 function nearest(word: string): string | undefined {
   return controlKeys.find((each) => {

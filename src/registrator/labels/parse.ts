@@ -1,8 +1,10 @@
 /**
- * Reading `SERVICE_*` from a container's environment and labels, and the same keys from dotted labels. A variable has a
- * key (`name`, `check_http`) and a scope: everything, a range of ports, one port, one port of one protocol. The
- * narrowest scope wins, then labels over environment, then dotted labels over `SERVICE_` labels, then the later one
- * (labels in byte order, so that nothing is left to chance).
+ * Parses `SERVICE_*` from a container's environment and labels, and the same keys from dotted labels. A variable has a
+ * key (`name`, `check_http`) and a scope: all ports, a port range, one port, or one port and protocol.
+ *
+ * The narrowest scope takes precedence. Within a scope, dotted labels override `SERVICE_` labels, which override the
+ * environment. Remaining ties go to the variable that is read last. Labels are sorted by name, so the result is
+ * deterministic.
  */
 import type { ContainerInspect } from '../../interfaces/index.ts';
 import { labelsOf } from '../engine/container-facts.ts';
@@ -19,11 +21,11 @@ import { looksSecret, withoutUrlPasswords } from '../mapping/secrets.ts';
 export interface Variable {
   readonly key: string;
   readonly value: string;
-  /** As the user wrote it: `SERVICE_80_NAME`. */
+  /** The name as the user wrote it: `SERVICE_80_NAME`. */
   readonly name: string;
-  /** The same with where it stands, for messages: `label SERVICE_80_NAME`. */
+  /** The name and its origin, for messages: `label SERVICE_80_NAME`. */
   readonly source: string;
-  /** From the dotted namespace, where booleans parse and nothing is kept for compatibility. */
+  /** Whether the variable is a dotted label. Dotted labels parse booleans and have no legacy behaviour. */
   readonly dotted: boolean;
   readonly scope: Scope;
 }
@@ -31,10 +33,10 @@ export interface Variable {
 export type Scope =
   | { readonly kind: 'all' }
   | { readonly kind: 'range'; readonly from: number; readonly to: number }
-  /** `port` is the text as written: `080` is no port. */
+  /** `port` is the text as written, so `080` matches no port. */
   | { readonly kind: 'port'; readonly port: string; readonly protocol: string };
 
-/** A port as variables see it. */
+/** The port and protocol that a variable's scope is matched against. */
 export interface PortRef {
   readonly port: number;
   readonly protocol: string;
@@ -42,7 +44,7 @@ export interface PortRef {
 
 export const variablePrefix = 'SERVICE_';
 
-/** Variables that direct the registrator and are no metadata. */
+/** The keys that control the registrator and are not published as metadata. */
 export const controlKeys: readonly string[] = [
   'id',
   'name',
@@ -68,7 +70,9 @@ export function isMetadataKey(key: string): boolean {
   return !controlKeys.includes(key) && !key.startsWith('check_') && !key.startsWith('template_');
 }
 
-/** The environment variables that the container publishes although they look like secrets. Only a label can say so. */
+/**
+ * Returns the names of environment variables to publish although they look like secrets. Only a label can list them.
+ */
 export function publishedEnvOf(inspect: ContainerInspect, namespace: string): ReadonlySet<string> {
   const labels = labelsOf(inspect);
   const names =
@@ -85,7 +89,10 @@ export function publishedEnvOf(inspect: ContainerInspect, namespace: string): Re
   );
 }
 
-/** Reads the variables of a container, without secrets and within the limits. The generator yields after each variable. */
+/**
+ * Reads the variables of a container, omitting secrets and applying the limits. The generator yields after each
+ * variable.
+ */
 export function* readingVariables(
   inspect: ContainerInspect,
   namespace: string,
@@ -139,7 +146,10 @@ function withoutPassword(variable: Variable): Variable {
   return isPrivate ? variable : { ...variable, value: withoutUrlPasswords(variable.value) };
 }
 
-/** Keeps control keys first, then checks and templates, then metadata; within each group, those that take precedence. */
+/**
+ * Applies the limits. Control keys are kept first, then checks and templates, then metadata. Within each group,
+ * variables with higher precedence are kept first.
+ */
 function withinLimits(variables: readonly Variable[], notes: Notes): readonly Variable[] {
   const groups: Variable[][] = [[], [], []];
   for (const variable of variables.toReversed()) {
@@ -167,9 +177,9 @@ function sizeOf({ name, value }: Variable): number {
 export class Variables {
   readonly #variables: readonly Variable[];
   readonly #scoped: readonly Variable[];
-  /** `80/` or `80/tcp` for each port that a variable names. */
+  /** Contains `80/` or `80/tcp` for each port that a variable is scoped to. */
   readonly #namedPorts = new Set<string>();
-  /** The last result of {@link for}; the ports of a range share it. */
+  /** The cached result of the last {@link for} call, which the ports of a range share. */
   #last: { readonly scoped: readonly Variable[]; readonly applied: Applied } | undefined;
 
   constructor(variables: readonly Variable[]) {
@@ -184,12 +194,15 @@ export class Variables {
     return this.#variables;
   }
 
-  /** Whether one of them wants something of this very port. */
+  /** Returns whether a variable other than IGNORE is scoped to exactly this port. */
   areAbout({ port, protocol }: PortRef): boolean {
     return this.#namedPorts.has(`${port}/`) || this.#namedPorts.has(`${port}/${protocol}`);
   }
 
-  /** What applies to `port`, key → variable; undefined asks for the general ones only (portless services). */
+  /**
+   * Returns the variables that apply to `port`. For undefined (a service without a port), only unscoped variables
+   * apply.
+   */
   for(port: PortRef | undefined): Applied {
     const scoped = this.#scoped.filter(({ scope }) => rankOf(scope, port) >= 0);
     const last = this.#last;
@@ -209,7 +222,7 @@ export class Variables {
   }
 }
 
-/** Variables in effect for one port. */
+/** The variables in effect for one port. */
 export class Applied {
   readonly #byKey: ReadonlyMap<string, Variable>;
 
@@ -221,13 +234,13 @@ export class Applied {
     return this.#byKey.get(key);
   }
 
-  /** The variable when its value is not empty: for most keys empty means not set. */
+  /** Returns the variable unless its value is empty. For most keys, an empty value means unset. */
   filled(key: string): Variable | undefined {
     const variable = this.#byKey.get(key);
     return variable === undefined || variable.value === '' ? undefined : variable;
   }
 
-  /** A boolean key of ours; undefined when not set. */
+  /** Returns a variable parsed as a boolean, or undefined if it is not set. */
   flag(key: string): { readonly value: boolean; readonly name: string; readonly source: string } | undefined {
     const variable = this.#byKey.get(key);
     return variable && { value: isTrue(variable.value), name: variable.name, source: variable.source };
@@ -237,7 +250,7 @@ export class Applied {
     return this.#byKey.values();
   }
 
-  /** Characters of all names and values. */
+  /** The total length of all names and values, in characters. */
   get size(): number {
     let size = 0;
     for (const variable of this.#byKey.values()) size += sizeOf(variable);
@@ -245,12 +258,12 @@ export class Applied {
   }
 }
 
-/** `false`, `0`, `no`, `off` and nothing are false, everything else is true. */
+/** `false`, `0`, `no`, `off` and the empty string are false. Everything else is true. */
 export function isTrue(text: string): boolean {
   return !['', '0', 'false', 'no', 'off'].includes(text.trim().toLowerCase());
 }
 
-/** Whether a scope names exactly one port (a name from it takes no suffix). */
+/** Returns whether a scope is limited to a port or port range. A name with such a scope gets no port suffix. */
 export function isPortSpecific(scope: Scope): boolean {
   return scope.kind !== 'all';
 }
@@ -282,14 +295,14 @@ function dottedVariable(namespace: string, name: string, value: string): Variabl
 }
 
 /**
- * Without quotes around the whole of it: in a list of Compose (`- SERVICE_NAME="web"`) and in files for `--env-file`
- * people type them as in a shell, and the engine takes them for a part of the value.
+ * Removes quotes around the whole value. Users quote values as in a shell in Compose lists (`- SERVICE_NAME="web"`) and
+ * `--env-file` files, where the engine treats the quotes as part of the value.
  */
 function unquoted(value: string): string {
   return /^\s*(["'])([^"']*)\1\s*$/.exec(value)?.[2] ?? /^\s*[“„]([^“”„"]*)[”“]\s*$/.exec(value)?.[1] ?? value;
 }
 
-/** Splits `80_tcp_name`, `10000-20000_ignore`, `name` at `separator`. */
+/** Splits a name such as `80_tcp_name`, `10000-20000_ignore` or `name` into its scope and key. */
 function scoped(rest: string, separator: '_' | '.'): { key: string; scope: Scope } {
   const at = rest.indexOf(separator);
   const head = at < 0 ? '' : rest.slice(0, at);

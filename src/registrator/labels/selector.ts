@@ -1,21 +1,21 @@
 /**
- * Label selectors in the forms that Kubernetes' command line takes and Docker's filters suggest:
+ * Parses and matches label selectors in the syntax of the Kubernetes CLI and of Docker filters:
  *
  *     key   !key   key=value   key!=value   !key=value   key in (a,b)   key notin (a,b)
  *
- * A container without the label passes every "not" form.
+ * A container without the label matches every negated form.
  */
 
 export interface SelectorTerm {
   readonly text: string;
   readonly key: string;
-  /** Whether the label must be there with one of the values, or must not. */
+  /** True if the label must have one of the values, and false if the term is negated. */
   readonly wanted: boolean;
-  /** undefined: any value. */
+  /** Undefined matches any value. */
   readonly values: readonly string[] | undefined;
 }
 
-/** Terms of a configured text: commas separate, but for those between parentheses. */
+/** Splits a configured selector into terms at the commas outside parentheses. */
 export function splitSelector(text: string): readonly string[] {
   return text
     .split(/,(?![^(]*\))/)
@@ -24,8 +24,8 @@ export function splitSelector(text: string): readonly string[] {
 }
 
 /**
- * Terms of one flag. It may be given several times, and a value may hold commas, so only a comma before something that
- * is a term beyond doubt separates.
+ * Splits the value of one flag into terms. The flag can be repeated and a label value may contain commas, so a comma
+ * separates only if an unambiguous term follows it.
  */
 export function splitSelectorFlag(text: string): readonly string[] {
   return text
@@ -34,7 +34,7 @@ export function splitSelectorFlag(text: string): readonly string[] {
     .filter((term) => term !== '');
 }
 
-/** undefined when it has none of the forms. */
+/** Returns undefined if the term has invalid syntax. */
 export function parseSelectorTerm(text: string): SelectorTerm | undefined {
   const set = /^([^\s=!()]+)\s+(in|notin)\s*\(([^()]*)\)$/.exec(text);
   if (set !== null) {

@@ -1,9 +1,9 @@
 /**
- * Splits a command into words as a shell does: white space separates, quotes and backslashes join. It knows no
- * variables and no operators; {@link needsShell} says whether a command has any.
+ * Splits a command into words with shell rules for whitespace, quotes and backslashes. Variables and operators are not
+ * supported; {@link needsShell} detects them.
  */
 
-/** The words; undefined when a quote is left open. */
+/** Returns the words, or undefined if a quote is not closed. */
 export function splitWords(text: string): string[] | undefined {
   const words: string[] = [];
   let word: string | undefined;
@@ -34,7 +34,7 @@ export function splitWords(text: string): string[] | undefined {
   return words;
 }
 
-/** Whether the command uses what only a shell understands: pipes, lists, redirections, variables, globs. */
+/** Returns whether the command uses shell syntax: pipes, lists, redirections, variables or globs. */
 export function needsShell(text: string): boolean {
   let quote = '';
   for (let at = 0; at < text.length; at++) {

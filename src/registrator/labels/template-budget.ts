@@ -1,6 +1,6 @@
 /**
- * Limits the work of templates. One step is about one character that is read or produced. A value is paid for before
- * it is created, so the budget limits memory as well.
+ * Limits the work of templates. One step corresponds to about one character that is read or produced. The budget is
+ * charged before a value is created, so it also limits memory.
  */
 import { compileGoRegexp, GoRegexpBudgetError, GoRegexpError } from '../../codec/index.ts';
 
@@ -11,15 +11,18 @@ export class TemplateError extends Error {
   }
 }
 
-/** Steps of one budget. A loop over a large environment takes a tenth; the most expensive steps add up to 0.1 s. */
+/**
+ * The number of steps in one budget. A loop over a large environment uses a tenth of it. With the most expensive steps,
+ * a full budget takes 0.1 s.
+ */
 export const templateStepsMax = 1_000_000;
-/** Steps for one action, expression or list element. */
+/** The cost of one action, expression or list element, in steps. */
 export const stepsPerItem = 10;
-/** Length of a regular expression, characters. */
+/** The maximum length of a regular expression, in characters. */
 const patternLengthMax = 512;
-/** Steps to compile one character of a regular expression, which a counted repetition may copy 1,000 times. */
+/** The cost of compiling one character of a regular expression. A counted repetition may copy it 1,000 times. */
 const stepsPerPatternCharacter = 200;
-/** The most instructions that a compiled regular expression has. */
+/** The maximum number of instructions in a compiled regular expression. */
 const instructionsMax = 5_000;
 
 export class TemplateBudget {
@@ -33,7 +36,7 @@ export class TemplateBudget {
     throw new TemplateError(`the templates of one container may take at most ${templateStepsMax} steps`);
   }
 
-  /** Compiles a regular expression in Go's syntax; every match is paid from this budget. */
+  /** Compiles a regular expression in Go's syntax. Every match is charged to this budget. */
   matcher(pattern: string): (text: string) => boolean {
     const matcher = this.#matchers.get(pattern) ?? this.#compile(pattern);
     this.#matchers.set(pattern, matcher);
@@ -75,7 +78,7 @@ export class TemplateBudget {
   }
 }
 
-/** An upper bound of the program's size, which is the fixed cost of one match. */
+/** Returns an upper bound on the size of the compiled program, which is the fixed cost of one match. */
 function estimateInstructions(pattern: string): number {
   let instructions = 2 * pattern.length + 1;
   for (const [, count] of pattern.matchAll(/(\d+),?\}/g)) instructions *= Number(count!.slice(0, 5)) + 1;

@@ -1,8 +1,8 @@
 /**
- * What templates see: the container's inspect document with Go's field names, as the reference program gives it, and
- * `.Portolan` with what people usually want. Objects are structures, where a wrong field is an error; `Map`s are maps,
- * where a missing key is empty. Template output is published, so the document has no environment variable that looks
- * like a secret unless the container or the operator allows it.
+ * Builds the document that templates read. It contains the container's inspect response with Go's field names, as in
+ * gliderlabs/registrator, and `.Portolan` with commonly needed values. Objects act as Go structs, where an unknown field
+ * is an error, and `Map`s act as Go maps, where a missing key is empty. Template output is published, so environment
+ * variables that look like secrets are omitted unless the container or the operator allows them.
  *
  * | field                                   | meaning                                                     |
  * | --------------------------------------- | ----------------------------------------------------------- |
@@ -121,7 +121,7 @@ function isPrivate(name: string, value: string, namespace: string): boolean {
   return key.includes('_check_') && (value.includes('?') || /_(?:docker|exec|script|cmd|body|header)/.test(key));
 }
 
-/** A document with every field and nothing in it: templates are checked against it at start-up. */
+/** Returns a document with every field present but empty. Templates are validated against it at startup. */
 export function sampleDocument(options: DocumentOptions): TemplateValue {
   return documentOf({ Id: '0'.repeat(64), Name: '/sample' }, options, { network: '', engineName: '' });
 }

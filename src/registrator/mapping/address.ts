@@ -1,7 +1,8 @@
 /**
- * Which address and port a service is registered with. A published port is reached at the host: the address it is bound
- * to, or the host's own. An unpublished one (`-internal`, macvlan) is reached at the container's address on one
- * network, chosen without chance. The two are never mixed, and what nobody can reach is not registered.
+ * Chooses the address and port that a service is registered with. A published port uses its bound address or the host's
+ * address. An unpublished port (`-internal`, macvlan) uses the container's address on a deterministically chosen
+ * network. A host address is never combined with a container port or vice versa, and unreachable ports are not
+ * registered.
  */
 import type { ServiceAddress } from '../../model/index.ts';
 import { type ContainerFacts, labelsOf, networkModeOf, networkOwnerOf } from '../engine/container-facts.ts';
@@ -27,13 +28,13 @@ export interface Place {
 type Refusal = Omit<Skipped, 'port'>;
 export type Located = Place | Refusal;
 
-/** No address, but one that somebody gives would do. */
+/** No address was found, but the port can be registered if a label provides one. */
 type Unknown = Refusal & { readonly port: number; readonly portBecause: string };
 
 /**
- * Locates one endpoint.
- * @param candidate undefined for a service without port.
- * @param binding one of the candidate's bindings when it is published.
+ * Resolves the address and port of one endpoint.
+ * @param candidate Undefined for a service without a port.
+ * @param binding One of the candidate's bindings, if the port is published.
  */
 export function locate(
   facts: ContainerFacts,
@@ -66,7 +67,10 @@ export function locate(
   };
 }
 
-/** `SERVICE_IP`, then the label of `-useIpFromLabel`; a bad value is passed over with a note. */
+/**
+ * Returns the address from `SERVICE_IP`, or else from the `-useIpFromLabel` label. An invalid value is ignored with a
+ * note.
+ */
 export function chosenAddress(
   facts: ContainerFacts,
   applied: Applied,
@@ -86,7 +90,7 @@ export function chosenAddress(
   return { address: value.split('/', 1)[0]!, because, set };
 }
 
-/** Whether container addresses are wanted, and who says so. */
+/** Returns whether container addresses are registered, and which label or flag determines that. */
 export function internalOf(applied: Applied, settings: Settings): { readonly value: boolean; readonly source: string } {
   return applied.flag('internal') ?? { value: settings.internal, source: '-internal' };
 }
@@ -151,7 +155,7 @@ function findPlace(
   return onHost(binding, bound.port, reach.because, ip, settings.hostAddress());
 }
 
-/** The host's side: `-ip`, a specific binding address, the host's own address. */
+/** Chooses a host address in this order: `-ip`, the binding's specific address, the host's address. */
 function onHost(
   binding: HostBinding | undefined,
   port: number,
@@ -206,7 +210,7 @@ function onHost(
   };
 }
 
-/** The container's side: the address on the chosen network, with the container's port. */
+/** Uses the container's address on the chosen network and the container's port. */
 function inNetwork(
   facts: ContainerFacts,
   port: number,

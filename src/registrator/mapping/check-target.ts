@@ -1,6 +1,6 @@
 /**
- * Where the network checks of a service connect. The agent runs them and publishes the response, so labels must not
- * direct them to what only the agent can reach, such as its own API on loopback.
+ * Chooses the target of a service's network checks. The agent runs these checks and publishes the response, so labels
+ * must not direct them to endpoints that only the agent can reach, such as its API on loopback.
  */
 import { BlockList, isIP } from 'node:net';
 import { hostPort } from '../../lib/index.ts';
@@ -14,11 +14,11 @@ import type { Candidate } from './service-candidate.ts';
 
 export interface Endpoint {
   readonly facts: ContainerFacts;
-  /** undefined for a service without a port. */
+  /** Undefined for a service without a port. */
   readonly candidate: Candidate | undefined;
   readonly binding: HostBinding | undefined;
   readonly place: Place;
-  /** Address of the container on its chosen network, when it has one. */
+  /** The container's address on its chosen network, if it has one. */
   readonly containerAddress: string | undefined;
 }
 
@@ -33,7 +33,7 @@ linkLocal.addSubnet('169.254.0.0', 16);
 /** Names that `/etc/hosts` or the resolver maps to loopback. */
 const loopbackName = /^localhost[46]?(?:\.localdomain[46]?)?$|\.localhost$|^ip6-(?:localhost|loopback)$/;
 
-/** Returns `host:port`, or the reason why no check over this protocol may connect. */
+/** Returns `host:port`, or the reason why a check over this protocol is not allowed. */
 export function checkTargetOf(
   endpoint: Endpoint,
   protocol: 'tcp' | 'udp',
@@ -68,7 +68,7 @@ function chooseTarget(
   return { address: containerAddress, port: candidate?.port ?? place.port };
 }
 
-/** Whether the engine, and not a label, says that the container listens there. */
+/** Returns whether the engine confirms that the container listens on the target. A label is not sufficient evidence. */
 function isOwnPort(endpoint: Endpoint, host: string, protocol: string, isLoopback: boolean): boolean {
   const { facts, candidate, binding, place } = endpoint;
   // A container on the host's network can reach the loopback interface by itself.
@@ -82,7 +82,10 @@ function sharesAgentNetwork({ owner }: ContainerFacts, settings: Settings): bool
   return owner !== undefined && isOwnContainer(owner, settings);
 }
 
-/** The host as a connection interprets it: `127.1` and `0x7f000001` are `127.0.0.1`. undefined when it is no host. */
+/**
+ * Normalizes a host as a connection would: `127.1` and `0x7f000001` become `127.0.0.1`. Returns undefined for an
+ * invalid host.
+ */
 function canonicalHost(address: string): string | undefined {
   const bare = address.split('%', 1)[0]!;
   const isIpv6 = isIP(address) === 6;

@@ -1,11 +1,11 @@
 /**
- * Checks of a service. `SERVICE_CHECK_<KIND>` gives the one compatible check, `SERVICE_CHECK_<n>_<KIND>` as many more
- * as wanted. A check that cannot be built never loses the service: a critical note takes its place and says which
- * variable is wrong.
+ * Builds the checks of a service. `SERVICE_CHECK_<KIND>` defines the single check that gliderlabs/registrator supports,
+ * and `SERVICE_CHECK_<n>_<KIND>` defines additional ones. An invalid check does not prevent registration. It is
+ * replaced by a critical check whose output names the invalid variable.
  *
- * Checks that we feed ourselves — the HEALTHCHECK mirror, notes, the container's state — are TTL checks, the only kind
- * every Consul agent lets others feed. Their TTL is long and the reconciler feeds them well before it is over, so it
- * runs out only when nobody watches the containers any more.
+ * Managed checks (the HEALTHCHECK mirror, notes and the container state) get their status from the registrator. They
+ * are TTL checks, the only type that every Consul agent lets a client update. The reconciler refreshes them well before
+ * their long TTL, so they expire only if no registrator is watching the containers.
  */
 import { GoDurationError, parseGoDurationMs } from '../../codec/index.ts';
 import type { ContainerInspect } from '../../interfaces/index.ts';
@@ -21,10 +21,10 @@ import { cutToBytes } from './meta.ts';
 import { printable } from './notes.ts';
 import { hidden, withoutUrlPasswords } from './secrets.ts';
 
-/** A check whose status we set, and what it should say now. */
+/** A check whose status the registrator sets, with its current status and output. */
 export interface FedCheck {
   readonly checkId: string;
-  /** undefined: leave it as it is (a paused container's health means nothing). */
+  /** Undefined leaves the status unchanged, for example because a paused container has no meaningful health. */
   readonly status: CheckStatus | undefined;
   readonly output: string;
 }
@@ -36,43 +36,43 @@ export interface BuiltChecks {
   readonly notes: readonly string[];
 }
 
-/** Where the checks of a service aim, and what they belong to. */
+/** The service that checks are built for, and their target. */
 export interface CheckSubject {
   readonly serviceId: string;
   readonly inspect: ContainerInspect;
-  /** Registered address and port; 0 without port. */
+  /** The registered address and port. The port is 0 for a service without a port. */
   readonly address: string;
   readonly port: number;
   readonly protocol: string;
-  /** Port inside the container. */
+  /** The port inside the container. */
   readonly containerPort: number;
-  /** The `host:port` that a network check connects to, or why it may not. */
+  /** Returns the `host:port` that a network check connects to, or the reason why that is not allowed. */
   readonly target: (protocol: 'tcp' | 'udp') => string | { readonly refused: string };
-  /** Why the service is critical whatever its checks say. */
+  /** The reason why the service is critical regardless of its checks. */
   readonly note: string | undefined;
-  /** Labels of the service that say nothing we understand. */
+  /** Messages about the service's unrecognized labels. */
   readonly misread: readonly string[];
 }
 
-/** Interval of the reference program for everything but TTL. */
+/** The default interval of gliderlabs/registrator for all checks except TTL checks. */
 const intervalTextDefault = '10s';
 /**
- * TTL of fed checks, ms: an hour without a look at the engine is when "healthy" stops being true. The reconciler
- * feeds them at a quarter of it.
+ * The TTL of managed checks, in ms. A status is considered stale after an hour without confirmation from the engine.
+ * The reconciler refreshes the checks after a quarter of the TTL.
  */
 export const fedTtlMs = 3_600_000;
-/** Below Consul's 4096 bytes of output, so that what the agent keeps equals what we sent. */
+/** This is below Consul's output limit of 4096 bytes, so the agent stores the output without truncating it. */
 const outputBytesMax = 3_900;
 
-/** Kinds in the order the reference program looks for them, ours after. */
+/** The check kinds in the lookup order of gliderlabs/registrator, followed by Portolan's additions. */
 const kinds = ['http', 'https', 'cmd', 'script', 'ttl', 'tcp', 'grpc', 'udp', 'docker', 'exec'] as const;
 type Kind = (typeof kinds)[number];
-/** Kinds that speak TCP and mean nothing to a UDP port unless someone asks for that very port. */
+/** Kinds that use TCP. They apply to a UDP port only if the variable is scoped to that port. */
 const tcpKinds: ReadonlySet<Kind> = new Set(['http', 'https', 'tcp', 'grpc']);
-/** The other way round. */
+/** Kinds that use UDP. They apply to other ports only if the variable is scoped to that port. */
 const udpKinds: ReadonlySet<Kind> = new Set(['udp']);
 
-/** What may stand behind `SERVICE_CHECK_` and `SERVICE_CHECK_<n>_`; headers come besides as `HEADER_<NAME>`. */
+/** The valid suffixes of `SERVICE_CHECK_` and `SERVICE_CHECK_<n>_`. `HEADER_<NAME>` is also valid. */
 export const checkWords: readonly string[] = [
   ...kinds,
   'health',
@@ -143,7 +143,8 @@ export function buildChecks(subject: CheckSubject, applied: Applied, settings: S
     try {
       const check = buildCheck(kind, variable, number, subject, applied, settings);
       if ('withheld' in check) {
-        // Nobody knows its health, and that is not the container's fault: everybody sees it, and it is still found.
+        // The health is unknown through no fault of the container. A warning is visible and keeps the service
+        // discoverable.
         const { withheld } = check;
         const checkId = fedCheckId.note(subject.serviceId, number);
         notes.push(withheld);
@@ -170,7 +171,8 @@ export function buildChecks(subject: CheckSubject, applied: Applied, settings: S
   const hasHealth = settings.healthcheck && hasHealthcheck(subject.inspect);
   if (subject.misread.length > 0) {
     const checkId = fedCheckId.labels(subject.serviceId);
-    // Seen, but never critical: a word that did nothing so far must not take a service that works out of DNS.
+    // This is a warning and never critical, because a label that had no effect so far must not remove a working service
+    // from DNS.
     const status = 'warning';
     const output = subject.misread.join('\n');
     feed({ checkId, status, output }, 'Labels that are not understood');
@@ -205,7 +207,7 @@ export function buildChecks(subject: CheckSubject, applied: Applied, settings: S
 
 class CheckError extends Error {}
 
-/** "" for the plain variables, then the numbers in use. */
+/** Returns "" for the unnumbered variables, followed by the check numbers in use. */
 function numbersOf(applied: Applied): string[] {
   const numbers = new Set<string>();
   for (const { key } of applied.all()) {
@@ -219,7 +221,7 @@ function keyOf(number: string, key: string): string {
   return number === '' ? `check_${key}` : `check_${number}_${key}`;
 }
 
-/** The first kind that is asked for; `false` and `0` switch a kind off. */
+/** Returns the first enabled check kind. `false` and `0` disable a kind. */
 function kindOf(
   number: string,
   subject: CheckSubject,
@@ -320,7 +322,9 @@ function buildCheck(
   }
 }
 
-/** Command inside the container: words as they are, or through a shell when asked or needed. */
+/**
+ * Builds the command to run in the container. It uses a shell if the SHELL option or the command's syntax requires one.
+ */
 function commandOf(variable: Variable, shell: Variable | undefined, subject: CheckSubject): readonly string[] {
   const command = placeholders(variable, subject);
   const shellPath =
@@ -356,7 +360,7 @@ function placeholders({ value: text, source }: Variable, subject: CheckSubject):
   );
 }
 
-/** Address and port the check connects to. */
+/** Returns the address and port that the check connects to. */
 function target(variable: Variable, subject: CheckSubject, protocol: 'tcp' | 'udp'): string {
   const found = subject.target(protocol);
   if (typeof found !== 'string') throw new CheckError(`${variable.source}: ${found.refused}`);
@@ -372,7 +376,7 @@ function tlsOf(
   };
 }
 
-/** `CHECK_HEADERS={"Name":["value"]}` and `CHECK_HEADER_<NAME>=value`. */
+/** Reads headers from `CHECK_HEADERS={"Name":["value"]}` and `CHECK_HEADER_<NAME>=value`. */
 function headersOf(number: string, applied: Applied): Readonly<Record<string, readonly string[]>> | undefined {
   const headers: Record<string, readonly string[]> = {};
   const json = applied.filled(keyOf(number, 'headers'));

@@ -1,6 +1,6 @@
 /**
- * Which containers are looked at at all: name patterns, label selector, the agent's own container, and images that only
- * serve orchestration. Ports are chosen later (`port-candidates.ts`).
+ * Filters containers by name pattern and label selector, and excludes the agent's container and orchestration images.
+ * Ports are selected later, in `port-candidates.ts`.
  */
 import type { ContainerInspect } from '../../interfaces/index.ts';
 import { composeLabels, containerName, labelsOf, matchesGlob, shortIdLength } from '../engine/container-facts.ts';
@@ -14,7 +14,7 @@ export function isOwnContainer(inspect: ContainerInspect, settings: Settings): b
   return settings.ownContainerIds.some((own) => own.length >= shortIdLength && inspect.Id.startsWith(own));
 }
 
-/** Why the container is left out, or undefined. */
+/** Returns the reason why the container is skipped, or undefined if it is not. */
 export function refuseContainer(inspect: ContainerInspect, settings: Settings): Skipped | undefined {
   const skip = (reason: string, hint: string, ...set: readonly Setting[]): Skipped => {
     return { port: '', reason, hint, set, meant: true };
@@ -46,10 +46,7 @@ export function refuseContainer(inspect: ContainerInspect, settings: Settings): 
   return skip(reason, `set the label ${key}${values[0] === '' ? '' : `=${values[0]}`}`, byLabel(key, values[0]));
 }
 
-/**
- * `docker compose run` makes a copy of a service's container for another command: it has the service's labels, and
- * nothing of the service runs in it.
- */
+/** Skips containers of `docker compose run`. They have the service's labels but run a different command. */
 export function refuseOneOff(inspect: ContainerInspect, applied: Applied): Skipped | undefined {
   const isOneOff = labelsOf(inspect)[composeLabels.oneOff]?.toLowerCase() === 'true';
   if (!isOneOff || applied.flag('register')?.value === true) return undefined;
@@ -62,7 +59,7 @@ export function refuseOneOff(inspect: ContainerInspect, applied: Applied): Skipp
   };
 }
 
-/** Image reference without digest and tag. */
+/** Returns the image reference without its digest and tag. */
 function imagePath(image: string): string {
   return image.replace(/@.*$/, '').replace(/:[^/:]*$/, '');
 }

@@ -1,31 +1,34 @@
 /**
- * A container port as everything here knows it, parsed once. The engine and compose write the same port in several
- * ways: `5433/tcp`, `5433`, a range `7000-7002/udp`; compose hands `expose` to the engine as it was typed.
+ * Parses container ports into one representation. The engine and Compose use several notations, such as `5433/tcp`,
+ * `5433` and the range `7000-7002/udp`, because Compose passes `expose` entries to the engine unchanged.
  */
 import { portsMax } from '../limits.ts';
 
 export interface ContainerPort {
   readonly port: number;
-  /** Lower case: `tcp`, `udp`, `sctp`. */
+  /** The protocol in lower case: `tcp`, `udp` or `sctp`. */
   readonly protocol: string;
-  /** `80/tcp`, for keys and for people. */
+  /** The form `80/tcp`, used in keys and messages. */
   readonly text: string;
 }
 
 const portMax = 65_535;
-/** Ports that a message lists. */
+/** The maximum number of ports that a message lists. */
 const listedMax = 20;
 
 export function containerPort(port: number, protocol = 'tcp'): ContainerPort {
   return { port, protocol, text: `${port}/${protocol}` };
 }
 
-/** All ports of one entry; none for what is no port, as the `0/tcp` that engines make of a range they cannot read. */
+/**
+ * Returns all ports of one entry. An invalid entry has none, such as the `0/tcp` that engines report for a range they
+ * cannot parse.
+ */
 export function parsePorts(entry: string): readonly ContainerPort[] {
   return parsePortList([entry]);
 }
 
-/** The ports of several entries, but at most `max`: one short entry can name 65,535 of them. */
+/** Returns at most `max` ports from several entries. One short entry can specify 65,535 ports. */
 export function parsePortList(entries: readonly string[], max = portsMax): ContainerPort[] {
   const ports: ContainerPort[] = [];
   for (const entry of entries) {
@@ -40,19 +43,19 @@ export function parsePortList(entries: readonly string[], max = portsMax): Conta
   return ports;
 }
 
-/** A list of ports for a message. */
+/** Formats a list of ports for a message. */
 export function textOfPorts(ports: readonly ContainerPort[]): string {
   const listed = ports.slice(0, listedMax).map(({ text }) => text);
   return listed.join(', ') + (ports.length > listedMax ? ` and ${ports.length - listedMax} more` : '');
 }
 
-/** Whether a port is one of these; media servers have ten thousand. */
+/** Returns a constant-time membership test, because media servers can have ten thousand ports. */
 export function isAmong(ports: readonly ContainerPort[]): (port: ContainerPort) => boolean {
   const texts = new Set(ports.map(({ text }) => text));
   return ({ text }) => texts.has(text);
 }
 
-/** In order of number, then protocol; each port once. */
+/** Sorts by number and then by protocol, and removes duplicates. */
 export function sortPorts<T extends ContainerPort>(ports: Iterable<T>): T[] {
   const byText = new Map<string, T>();
   for (const port of ports) if (!byText.has(port.text)) byText.set(port.text, port);

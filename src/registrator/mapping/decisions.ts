@@ -1,26 +1,26 @@
 /**
- * Why a value is as it is or a port is left out, and what to set to change that. Settings are data: pages and commands
- * make lines to copy from them and need to know no rule of the registrator.
+ * Defines the records that explain why a value was chosen or a port was skipped, and how to change that. Suggested
+ * settings are structured data, so the UI and CLI can format them without duplicating the registrator's rules.
  */
 
-/** One way to change something. */
+/** A suggested setting that changes a decision. */
 export interface Setting {
   /**
-   * - `label`: a label of the container; an environment variable of the same name does, too.
-   * - `port`: publish a port of the container.
-   * - `network`: attach the container to a network.
-   * - `flag`: an option of the registrator, for all containers.
+   * - `label`: Set a container label, or an environment variable with the same name.
+   * - `port`: Publish a port of the container.
+   * - `network`: Attach the container to a network.
+   * - `flag`: Set a registrator option, which affects all containers.
    */
   readonly what: 'label' | 'port' | 'network' | 'flag';
-  /** `SERVICE_NAME`; the container's port, `80/tcp`; the network's name; the flag of `portolan registrator`, `-ip`. */
+  /** The label (`SERVICE_NAME`), container port (`80/tcp`), network name or `portolan registrator` flag (`-ip`). */
   readonly name: string;
-  /** The value now, or an example; the host's port for `port`. */
+  /** The current value or an example. For `port`, it is the host port. */
   readonly value?: string;
-  /** For `flag`: the key that means the same in an agent's configuration, `registrator.ip`. */
+  /** For `flag`, the equivalent key in the agent's configuration, such as `registrator.ip`. */
   readonly key?: string;
-  /** Name of the container to set it on, when it is another one. */
+  /** The name of the container that needs the setting, if it is a different container. */
   readonly container?: string;
-  /** What comes of it, where there are several ways: "registers the address …". */
+  /** The effect of the setting, given if there are several options: "registers the address …". */
   readonly effect?: string;
 }
 
@@ -28,10 +28,10 @@ export interface Setting {
 export interface Decision {
   /** `name`, `id`, `address`, `port`, `tags`, `check …`. */
   readonly what: string;
-  /** "" for nothing, as with a service without tags. */
+  /** "" if there is no value, as for a service without tags. */
   readonly value: string;
   readonly because: string;
-  /** Ways to change it, the most usual first; empty when nothing does. */
+  /** The settings that change the value, most common first. Empty if no setting does. */
   readonly set: readonly Setting[];
 }
 
@@ -40,15 +40,17 @@ export interface Skipped {
   /** `80/tcp`, or "" for the whole container. */
   readonly port: string;
   readonly reason: string;
-  /** What to set so that it is registered, as a sentence. */
+  /** A sentence that explains how to get the port registered. */
   readonly hint: string;
-  /** The same as data, the most usual first; empty when there is nothing to set. */
+  /** The hint as structured settings, most common first. Empty if there is nothing to set. */
   readonly set: readonly Setting[];
-  /** Somebody asked for it, or there is nothing to register: no news for those who look for trouble. */
+  /** The port was skipped intentionally or there is nothing to register, so it is not reported as a problem. */
   readonly meant: boolean;
 }
 
-/** Options that explanations name: flag of `portolan registrator` and key of the agent. */
+/**
+ * The options that explanations refer to, each with its `portolan registrator` flag and its agent configuration key.
+ */
 const flags = {
   advertise: { name: '-advertise', key: 'advertise_addr' },
   ip: { name: '-ip', key: 'registrator.ip' },
@@ -79,12 +81,12 @@ export function byLabel(name: string, value?: string, effect?: string): Setting 
   return { what: 'label', name, ...given({ value, effect }) };
 }
 
-/** @param port `80/tcp` */
+/** @param port The container port, such as `80/tcp`. */
 export function byPublishing(port: string, hostPort?: string, effect?: string): Setting {
   return { what: 'port', name: port, ...given({ value: hostPort, effect }) };
 }
 
-/** The same setting for one port alone: `SERVICE_443_IGNORE` for `SERVICE_IGNORE`. */
+/** Scopes a label to one port: `SERVICE_IGNORE` becomes `SERVICE_443_IGNORE`. */
 export function forPort(setting: Setting, port: number): Setting {
   if (setting.what !== 'label') return setting;
   return { ...setting, name: setting.name.replace(/^SERVICE_(?!\d)/, `SERVICE_${port}_`) };

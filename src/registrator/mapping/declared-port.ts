@@ -3,41 +3,41 @@ import { servicesMax } from '../limits.ts';
 import { type ContainerPort, isAmong, parsePortList, sortPorts, textOfPorts } from './container-port.ts';
 import { byLabel, type Skipped } from './decisions.ts';
 /**
- * `SERVICE_PORT`: the port that a container's owner knows and the engine does not. What the engine publishes is a fact;
- * what an image exposes is a guess, which a better word rules out. A label of that name is meant for us. An environment
- * variable may be the program's own (often the port of somebody else's service), so where an exposed port is as good, it
- * decides nothing.
+ * Handles `SERVICE_PORT`, which declares a port that the engine has no information about. Published ports are
+ * authoritative, while the ports that an image exposes are only a hint that `SERVICE_PORT` can override. A label with
+ * this name is always intended for the registrator. An environment variable may belong to the application (often as the
+ * port of another service), so it does not override a usable exposed port.
  */
 import { type Candidate, hostPortsOf, type Reach } from './service-candidate.ts';
 
 /** One more than can be registered, so that the note about the limit appears. */
 const declaredMax = servicesMax + 1;
 
-/** What the user says about ports. */
+/** The user's settings that affect port selection. */
 export interface PortWishes {
   /** `SERVICE_PORT`. */
   readonly declared: Variable | undefined;
   /** Whether container addresses are registered. */
   readonly internal: boolean;
-  /** Whether somebody gives an address for what the engine knows none of. */
+  /** Whether a label or the ECS agent provides an address that the engine does not have. */
   readonly hasAddress: boolean;
-  /** Whether a variable is about this very port. */
+  /** Returns whether a variable is scoped to exactly this port. */
   readonly isNamed: (port: ContainerPort) => boolean;
 }
 
 export interface Choice {
-  /** In order of port and protocol. */
+  /** Sorted by port and protocol. */
   readonly candidates: readonly Candidate[];
-  /** Exposed ports that a better word rules out. */
+  /** The exposed ports that a more specific setting excludes. */
   readonly passedOver: readonly Skipped[];
-  /** How many of those count for names, which had their port as suffix because of them. */
+  /** The number of excluded ports that still count when deciding whether names get a port suffix. */
   readonly counted: number;
   readonly notes: readonly string[];
 }
 
 /**
- * Decides between the ports found and those that `SERVICE_PORT` names.
- * @param isPublished whether the port was published for this very container.
+ * Chooses between the detected ports and those that `SERVICE_PORT` declares.
+ * @param isPublished Returns whether the port is published for this container itself.
  */
 export function chooseDeclared(
   found: readonly Candidate[],
@@ -50,7 +50,7 @@ export function chooseDeclared(
   const { source, name, value } = declared;
   const wanted = sortPorts(parsePortList(value.split(','), declaredMax));
   if (wanted.length === 0) {
-    // "0" asks for a service without a port, which is another matter when there are ports.
+    // "0" requests a service without a port, which is valid only if the container has no ports.
     if (value.trim() === '0' && found.length === 0) return unchanged();
     return unchanged(`${source}: "${value}" is no port; write the container's port, such as 8080 or 53/udp`);
   }
@@ -61,7 +61,7 @@ export function chooseDeclared(
     return { ...port, reach: given ? { ...reach, kind: 'elsewhere' } : reach, saidBy: declared };
   });
   const isFound = isAmong(found);
-  // People mix up the host's port and the container's, and mean the same.
+  // Users often give the host port instead of the container port, so both are accepted.
   const hostPorts = new Set(found.flatMap(({ reach }) => hostPortsOf(reach)));
   const isAdditional = (port: ContainerPort): boolean => !isFound(port) && !hostPorts.has(port.port);
   const additional = textOfPorts(asked.filter(isAdditional));

@@ -1,6 +1,6 @@
 /**
- * What a container's own HEALTHCHECK says, as a check of its services. Until it has decided nobody knows; the wait is
- * one interval, which may be long, so it is said how to be found meanwhile.
+ * Mirrors a container's HEALTHCHECK as a check of its services. The health is unknown until the first result, which
+ * takes one interval. That can be long, so the output explains how to keep the service discoverable in the meantime.
  */
 import { formatGoDurationMs } from '../../codec/index.ts';
 import type { ContainerInspect } from '../../interfaces/index.ts';
@@ -10,11 +10,11 @@ import { healthStartings } from '../options.ts';
 import type { Settings } from '../settings.ts';
 import { byFlag, byLabel, type Decision } from './decisions.ts';
 
-/** The engine's own interval, ms; a wait up to it is what everybody expects. */
+/** The engine's default interval, in ms. A wait of up to this length needs no explanation. */
 const intervalMsDefault = 30_000;
 
 export interface Mirrored {
-  /** undefined: leave it as it is (a paused container's health means nothing). */
+  /** Undefined leaves the status unchanged, for example because a paused container has no meaningful health. */
   readonly status: CheckStatus | undefined;
   readonly output: string;
   readonly decision: Omit<Decision, 'what' | 'value'>;

@@ -1,6 +1,6 @@
-/** Kinds of addresses that matter to whoever wants to connect. */
+/** Classifies the addresses that remote clients cannot connect to. */
 
-/** Addresses that mean "any", never a place to connect to. */
+/** Returns whether the address is a wildcard, which is not a valid destination. */
 export function isUnspecified(address: string): boolean {
   return address === '0.0.0.0' || address === '::' || address === '';
 }
@@ -9,7 +9,7 @@ export function isLoopback(address: string): boolean {
   return address.startsWith('127.') || address === '::1' || address === 'localhost';
 }
 
-/** What must never be registered by accident. */
+/** Returns whether the address is a wildcard or loopback, which must never be registered by accident. */
 export function isUnusableAddress(address: string): boolean {
   return isUnspecified(address) || isLoopback(address);
 }

@@ -1,6 +1,6 @@
 /**
- * Container facts in, desired services out. Pure: no clock, no chance, no network. Every service carries the decisions
- * that made it, every port left out carries what to set.
+ * Maps container facts to the desired services. The mapping is pure: it uses no clock, randomness or network. Every
+ * service includes the decisions behind it, and every skipped port includes the settings that would register it.
  */
 import { atOnce } from '../../interfaces/index.ts';
 import { type ContainerFacts, containerName, hasHealthcheck, networkModeOf } from '../engine/container-facts.ts';
@@ -21,7 +21,7 @@ import type { Candidate } from './service-candidate.ts';
 export interface Mapping {
   readonly services: readonly DesiredService[];
   readonly skipped: readonly Skipped[];
-  /** What was mended or dropped, with the variable at fault. */
+  /** Describes the values that were corrected or dropped, and the variables that caused it. */
   readonly notes: readonly string[];
 }
 
@@ -30,7 +30,10 @@ export function mapContainer(facts: ContainerFacts, settings: Settings): Mapping
   return atOnce(mappingContainer(facts, settings));
 }
 
-/** The same as a generator that yields often. It never throws, so that one container cannot affect the others. */
+/**
+ * The generator form of {@link mapContainer}, which yields often. It never throws, so one container cannot affect the
+ * others.
+ */
 export function* mappingContainer(facts: ContainerFacts, settings: Settings): Generator<void, Mapping> {
   try {
     return yield* mappingPorts(facts, settings);
@@ -78,7 +81,7 @@ function* mappingPorts(facts: ContainerFacts, settings: Settings): Generator<voi
     const applied = variables.for(candidate);
     if (reach.kind === 'unpublished' && !internalOf(applied, settings).value) {
       const { reason, hint, set, meant } = reach;
-      // What is set for one port of several must not touch the others.
+      // If the container has several ports, the suggested labels are scoped to this port.
       const own = several ? set.map((setting) => forPort(setting, port)) : set;
       unreachable.push(ignoredBy(candidate, applied, notes) ?? { port: text, reason, hint, set: own, meant });
     } else {
@@ -95,7 +98,7 @@ function* mappingPorts(facts: ContainerFacts, settings: Settings): Generator<voi
     const applied = variables.for(candidate);
     const bindings = candidate.reach.kind === 'published' ? candidate.reach.bindings : [undefined];
     const internal = internalOf(applied, settings).value;
-    // Inside a network there is one way in, however often the port is published.
+    // A port has one endpoint on the container network, regardless of how often it is published.
     for (const binding of internal ? bindings.slice(0, 1) : bindings) {
       yield* build.adding(candidate, binding, applied, group);
       yield;
@@ -111,7 +114,10 @@ function* mappingPorts(facts: ContainerFacts, settings: Settings): Generator<voi
   return { services: build.services, skipped: joined.slice(0, skippedMax), notes: notes.list() };
 }
 
-/** `SERVICE_REGISTER=true` or `SERVICE_PORT=0`; a port that was named and cannot be reached is another matter. */
+/**
+ * Returns whether `SERVICE_REGISTER=true` or `SERVICE_PORT=0` requests a service without a port. A declared but
+ * unreachable port does not.
+ */
 function asksForPortless(applied: Applied): boolean {
   if (isIgnored(applied)) return false;
   const port = applied.filled('port');
@@ -134,11 +140,11 @@ function ignoredBy(candidate: Candidate, applied: Applied, notes: Notes): Skippe
   return { port: candidate.text, reason, hint: `remove ${ignore.source}`, set: [], meant: true };
 }
 
-/** IGNORE and `-explicit`. */
+/** Applies IGNORE and `-explicit`. */
 function refusePort(candidate: Candidate, applied: Applied, settings: Settings, notes: Notes): Skipped | undefined {
   const ignored = ignoredBy(candidate, applied, notes);
   if (ignored !== undefined) return ignored;
-  // Who names a port to register is explicit enough.
+  // A port declared with `SERVICE_PORT` counts as explicit.
   if (settings.explicit && applied.filled('name') === undefined && candidate.saidBy === undefined) {
     return {
       port: candidate.text,
@@ -151,7 +157,7 @@ function refusePort(candidate: Candidate, applied: Applied, settings: Settings, 
   return undefined;
 }
 
-/** A container that neither exposes nor publishes anything, and what its network mode lets one do about it. */
+/** Explains that a container has no exposed or published ports, with advice for its network mode. */
 function withoutPorts({ inspect, owner }: ContainerFacts, internal: boolean): Skipped {
   const skipped = (hint: string, ...set: readonly Setting[]): Skipped => ({
     port: '',
@@ -180,10 +186,10 @@ function withoutPorts({ inspect, owner }: ContainerFacts, internal: boolean): Sk
   return skipped('publish a port with -p, add EXPOSE to the image, or set SERVICE_REGISTER=true');
 }
 
-/** Ports in a row that are left out for one reason are told as a range from so many on. */
+/** The minimum number of consecutive ports with the same skip reason that are reported as a range. */
 const runMin = 10;
 
-/** Media servers expose ten thousand ports at a time; nobody reads as many sentences. */
+/** Merges consecutive skipped ports into ranges, because media servers can expose ten thousand ports. */
 function* joiningRuns(skipped: readonly Skipped[]): Generator<void, readonly Skipped[]> {
   if (skipped.length < runMin) return skipped;
   const joined: Skipped[] = [];

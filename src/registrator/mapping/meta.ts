@@ -1,13 +1,13 @@
 /**
- * Service Meta within Consul's limits. Consul refuses the whole registration for one bad pair; here the pair is mended
- * or dropped, the service is registered, and a note says so.
+ * Builds service metadata within Consul's limits. Consul rejects the whole registration if one pair is invalid. This
+ * module corrects or drops the pair and adds a note, so the service is still registered.
  */
 
-/** Consul's limits: bytes of a key and of a value, pairs of a service. */
+/** Consul's limits on the key size and value size in bytes, and on the number of pairs per service. */
 const keyBytesMax = 128;
 const valueBytesMax = 512;
 const pairsMax = 64;
-/** Keys with this beginning belong to Consul itself. */
+/** Consul reserves the keys with this prefix. */
 const reservedPrefix = 'consul-';
 
 export interface MetaResult {
@@ -16,8 +16,8 @@ export interface MetaResult {
 }
 
 /**
- * @param wanted pairs of the user with where each comes from, in order; a later key of the same text wins.
- * @param own pairs of ours, which always fit and come first when there are too many.
+ * @param wanted The user's pairs with their sources. A later pair overrides an earlier one with the same key.
+ * @param own The ownership pairs. They are always valid and take priority if there are too many pairs.
  */
 export function buildMeta(
   wanted: readonly { readonly key: string; readonly value: string; readonly source: string }[],
@@ -58,12 +58,12 @@ export function buildMeta(
   return { meta: { ...meta, ...own }, notes };
 }
 
-/** The longest beginning of `text` that has at most `bytes` bytes of UTF-8. */
+/** Returns the longest prefix of `text` that has at most `bytes` bytes in UTF-8. */
 export function cutToBytes(text: string, bytes: number): string {
   if (Buffer.byteLength(text) <= bytes) return text;
   const buffer = Buffer.from(text);
   let end = bytes;
-  // A byte 10xxxxxx continues a character; step back to where one begins.
+  // Skip back over UTF-8 continuation bytes (10xxxxxx) to the start of the character.
   while (end > 0 && (buffer[end]! & 0xc0) === 0x80) end--;
   return buffer.subarray(0, end).toString();
 }

@@ -1,5 +1,5 @@
 /**
- * Names and IDs.
+ * Chooses service names and IDs.
  *
  *     name = SERVICE_<port>_NAME | SERVICE_NAME | default name, + "-<port>" when the container has several
  *     ID   = <host name>:<container name>:<port>[:udp], or SERVICE_ID
@@ -22,14 +22,14 @@ export interface ChosenName {
   readonly because: string;
 }
 
-/** Labels that name a container's role, by source. */
+/** The label that provides the default name for each orchestrator. */
 const nameLabels: Readonly<Record<Exclude<NameSource, 'image'>, string>> = {
   compose: composeLabels.service,
   swarm: swarmLabels.serviceName,
   ecs: ecsLabels.container,
 };
 
-/** The name without any variable. */
+/** Returns the name that is used if no variable sets one. */
 export function defaultName(
   facts: ContainerFacts,
   settings: Settings,
@@ -43,7 +43,10 @@ export function defaultName(
   return imageName(facts);
 }
 
-/** What an orchestrator calls the container, when it is named after its image: containers of one image share a name. */
+/**
+ * Returns the container's name in its orchestrator. It is suggested instead of the image name, which all containers of
+ * an image share.
+ */
 export function orchestratorName({ inspect }: ContainerFacts): { name: string; source: NameSource } | undefined {
   const labels = labelsOf(inspect);
   for (const source of ['compose', 'swarm', 'ecs'] as const) {
@@ -62,7 +65,7 @@ function imageName(facts: ContainerFacts): { name: string; because: string } {
   return { name: lastElement(image), because: `image ${image}` };
 }
 
-/** Whether the reference names an image by id, which says nothing to people. */
+/** Returns whether the reference is an image ID, which is not a meaningful service name. */
 export function isImageId(image: string): boolean {
   return image.startsWith('sha256:') || /^[0-9a-f]{12}$|^[0-9a-f]{64}$/.test(image);
 }
@@ -72,7 +75,7 @@ function lastElement(image: string): string {
   return path.slice(path.lastIndexOf('/') + 1).replace(/:.*$/, '');
 }
 
-/** Names of the service on one port; `NAME=a,b` gives two services. */
+/** Returns the service names for one port. `NAME=a,b` produces two services. */
 export function namesFor(
   facts: ContainerFacts,
   candidate: Candidate | undefined,
@@ -104,14 +107,14 @@ const groupBecause: Readonly<Record<NamingPolicy, string>> = {
   never: 'never',
 };
 
-/** Whether names take the port as suffix. */
+/** Returns whether names get the port as a suffix. */
 export function isGroup(policy: NamingPolicy, candidates: number, registered: number): boolean {
   if (policy === 'always') return true;
   if (policy === 'never') return false;
   return (policy === 'compatible' ? candidates : registered) > 1;
 }
 
-/** The ID that follows from host, container and port. */
+/** Builds the default ID from the host name, container name and port. */
 export function defaultId(facts: ContainerFacts, port: number, protocol: string, hostname: string): string {
   const suffix = protocol === 'tcp' ? '' : `:${protocol}`;
   return `${hostname}:${containerName(facts.inspect)}:${port}${suffix}`;

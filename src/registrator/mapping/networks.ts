@@ -1,25 +1,29 @@
 /**
- * What kind of network a container is on, and which one's address stands for it. The engine lists no ports for macvlan
- * and ipvlan, where the container has an address of its own on the LAN, but none for an internal bridge or overlay
- * either, where nobody outside reaches it: only the network itself tells them apart.
+ * Classifies a container's networks and chooses the one whose address is registered. The engine lists no ports for
+ * macvlan and ipvlan, where the container has its own LAN address. It also lists none for an internal bridge or
+ * overlay, which is unreachable from outside. Only inspecting the network distinguishes the two cases.
  */
 import type { ContainerInspect } from '../../interfaces/index.ts';
 import { composeLabels, type ContainerFacts, labelsOf, networkModeOf } from '../engine/container-facts.ts';
 import type { Applied } from '../labels/parse.ts';
 import type { Settings } from '../settings.ts';
 
-/** Drivers whose addresses only the host and its containers know. Others put the container on the LAN. */
+/**
+ * The drivers whose addresses only the host and its containers can reach. Other drivers attach the container to the
+ * LAN.
+ */
 const hiddenDrivers: ReadonlySet<string> = new Set(['bridge', 'overlay', 'host', 'null', 'none', '']);
-/** Swarm's ingress network carries published ports between nodes; clients cannot reach addresses on it. */
+/** Swarm's ingress network carries published ports between nodes. Clients cannot reach addresses on it. */
 export const ingressNetwork = 'ingress';
 
-/** Networks that give the container an address on the LAN, by name. */
+/** Returns the names of the networks that give the container a LAN address. */
 export function lanNetworksOf(facts: ContainerFacts, network: ContainerInspect, podman: boolean): readonly string[] {
   const mode = networkModeOf(network);
   return [...addressesOn(network).keys()].filter((name) => {
     const kind = facts.networks?.get(name);
     if (kind !== undefined) return kind.Internal !== true && !hiddenDrivers.has(kind.Driver ?? '');
-    // A proxy hides networks. Podman leaves unpublished ports out of every network's list, so it says nothing.
+    // A socket proxy may block network inspection. On Podman, an empty port list is no evidence, because it always
+    // omits unpublished ports.
     return !podman && mode !== 'bridge' && mode !== 'host' && name !== ingressNetwork;
   });
 }
@@ -53,14 +57,14 @@ function addressesOn(network: ContainerInspect): ReadonlyMap<string, Attached> {
     attached.set(name, { address: ipv4 === '' ? ipv6 : ipv4, ipv6, id: endpoint?.NetworkID ?? '' });
   }
   const top = network.NetworkSettings?.IPAddress ?? '';
-  // Engines before networks were objects, and some proxies, give only the top-level address.
+  // Engines that predate named networks, and some proxies, report only the top-level address.
   if (attached.size === 0 && top !== '') attached.set('bridge', { address: top, ipv6: '', id: '' });
   return attached;
 }
 
 /**
- * The network whose container address is used; undefined when none has an address.
- * @param only the networks to choose from; all when not given.
+ * Chooses the network whose container address is used. Returns undefined if no network has an address.
+ * @param only The networks to choose from. The default is all networks.
  */
 export function chooseNetwork(
   network: ContainerInspect,
@@ -75,7 +79,7 @@ export function chooseNetwork(
     const found = name !== undefined && names.includes(name) ? attached.get(name) : undefined;
     return found && { name: name!, address: found.address, ipv6: found.ipv6, because, notes };
   };
-  // Compose puts the project's name before the network's: `web` is `shop_web` to the engine.
+  // Compose prefixes network names with the project name, so `web` is `shop_web` in the engine.
   const project = labelsOf(network)[composeLabels.project];
   const fullName = (name: string): string | undefined =>
     [name, ...(project === undefined ? [] : [`${project}_${name}`])].find((each) => names.includes(each));

@@ -15,7 +15,7 @@ export class Notes {
     for (const note of notes) this.add(note);
   }
 
-  /** Adds a note that explains why services are missing; such a note is kept even when the list is full. */
+  /** Adds a note that explains why services are missing. It is kept even if the list is full. */
   addImportant(note: string): void {
     this.#notes.add(printable(note));
   }

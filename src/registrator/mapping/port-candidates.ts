@@ -1,6 +1,6 @@
 /**
- * Which ports of a container may become services, and how each can be reached: through bindings of the host, directly
- * on the host (host network), at an address of its own, or only inside a network.
+ * Finds the container ports that may become services and determines how each is reached: through host bindings,
+ * directly on the host network, at the container's LAN address, or only inside a container network.
  */
 import { mapping, type PortBinding, selecting } from '../../interfaces/index.ts';
 import { type ContainerFacts, containerName, networkModeOf, networkOwnerOf } from '../engine/container-facts.ts';
@@ -13,12 +13,12 @@ import { lanNetworksOf } from './networks.ts';
 import type { Candidate, Reach } from './service-candidate.ts';
 import { isPauseOf, notPublished, whyUnpublished, withoutNetwork } from './unpublished.ts';
 
-/** @property refused why there can be no port at all. */
+/** @property refused The reason why none of the container's ports can be registered. */
 export type Candidates = Choice | { readonly refused: Skipped };
 
 /**
  * The generator yields often, because a container may have tens of thousands of ports.
- * @param podman Podman leaves unpublished ports out of the runtime map, which must not look like macvlan.
+ * @param podman Podman omits unpublished ports from the runtime port map, which must not be mistaken for macvlan.
  */
 export function* findingCandidates(
   facts: ContainerFacts,
@@ -85,7 +85,7 @@ export function* findingCandidates(
   yield;
   const all = sortPorts(known.slice(0, portsMax));
   yield;
-  // On the host's network the engine drops `-p`, but it is still the user's word on which ports count.
+  // The engine ignores `-p` on the host network, but the flag still shows which ports the user wants registered.
   const bound = mode === 'host' ? parsePortList(Object.keys(inspect.HostConfig?.PortBindings ?? {})) : [];
   const isBound = isAmong(bound);
   const counts = (port: ContainerPort): boolean => bound.length === 0 || isBound(port) || wishes.isNamed(port);

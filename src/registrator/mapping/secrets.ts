@@ -18,7 +18,7 @@ const harmlessWords: ReadonlySet<string> = new Set(['bypass', 'compass', 'hotkey
 const secretValue = /PRIVATE KEY-----|^(?:Bearer )?eyJ[\w-]+\.[\w-]+\.|^[^\s:@/]+:[^\s@]+@(?:tcp|unix)\(/;
 /** A field of a query, a connection string or a JSON document, with its name as the first group. */
 const field = /(?:^|[?&;\s])([\w.-]{1,64})=[^&;\s]|"([\w.-]{1,64})"\s*:\s*"[^"]/g;
-/** A user name of this length without a password is a token, characters. */
+/** A URL user name without a password is treated as a token if it has at least this many characters. */
 const tokenUserLengthMin = 16;
 
 export function isSecretName(name: string): boolean {
@@ -55,7 +55,7 @@ export function withoutUrlSecrets(text: string): string {
   return withoutUrlPasswords(text).replaceAll(/\?[^\s"]+/g, `?${hidden}`);
 }
 
-/** @param rest what follows `://`. People do not escape passwords, so a password extends to the last `@`. */
+/** @param rest The text after `://`. Users often do not escape passwords, so a password extends to the last `@`. */
 function withoutLeadingPassword(rest: string): string {
   const url = /^\S*/.exec(rest)![0];
   const at = url.lastIndexOf('@');

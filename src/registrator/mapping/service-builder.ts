@@ -1,5 +1,6 @@
 /**
- * The services of one container: for each endpoint a name, an ID, tags, metadata and checks, with the reason of each.
+ * Builds the services of one container. Each endpoint gets a name, an ID, tags, metadata and checks, and each decision
+ * is recorded with its reason.
  */
 import {
   type CheckDefinition,
@@ -40,21 +41,21 @@ import { splitTags, unique } from './tags.ts';
 
 export interface DesiredService {
   readonly id: string;
-  /** Complete, with our mark in Meta. */
+  /** The complete definition, including the ownership metadata. */
   readonly definition: ServiceDefinition & { readonly id: string };
   readonly fed: readonly FedCheck[];
-  /** `80/tcp`, "0" without port. */
+  /** The container port, such as `80/tcp`, or "0" for a service without a port. */
   readonly port: string;
   readonly decisions: readonly Decision[];
   /** Whether the ID is `<host name>:<container name>:<port>`, which no other container has. */
   readonly hasDefaultId: boolean;
-  /** Whether the engine reports the port, and not only a label. */
+  /** Whether the port comes from the engine and not only from a label. */
   readonly hasOwnPort: boolean;
-  /** The same for the address. */
+  /** Whether the address is the detected one and not only from a label. */
   readonly hasOwnAddress: boolean;
 }
 
-/** The port and binding that a service stands for; both are undefined for a service without a port. */
+/** The port and binding that a service represents. Both are undefined for a service without a port. */
 interface Origin {
   readonly candidate: Candidate | undefined;
   readonly binding: HostBinding | undefined;
@@ -68,7 +69,7 @@ export class ServiceBuilder {
   readonly #facts: ContainerFacts;
   readonly #settings: Settings;
   readonly #ids = new Set<string>();
-  /** Whether a further binding of the same port comes, which then takes a longer ID. */
+  /** The ports that already have a service. Additional bindings of these ports get an ID suffix. */
   readonly #portsDone = new Set<string>();
   readonly #builtIds = new Set<string>();
   #checks = 0;
@@ -114,7 +115,7 @@ export class ServiceBuilder {
     );
   }
 
-  /** A service without port. */
+  /** Adds a service without a port. */
   *addingPortless(applied: Applied): Generator<void, void> {
     const located = locate(this.#facts, undefined, undefined, applied, this.#settings);
     if ('reason' in located) {
@@ -156,7 +157,7 @@ export class ServiceBuilder {
     };
   }
 
-  /** The main service, one more for each further name, and aliases that follow the main one's health. */
+  /** Adds the main service, a service for each additional name, and aliases that follow the main service's health. */
   *#addingNamed(
     chosen: { readonly names: readonly string[]; readonly because: string },
     id: { readonly id: string; readonly because: string },
@@ -168,7 +169,7 @@ export class ServiceBuilder {
   ): Generator<void, void> {
     const { candidate } = origin;
     this.#notes.addAll(located.notes);
-    // With several ports only the port's own label sets exactly this value.
+    // If the container has several ports, only a port-scoped label sets exactly this value.
     const own = (key: string, value: string): Setting =>
       byLabel(group && candidate !== undefined ? `SERVICE_${candidate.port}_${key}` : `SERVICE_${key}`, value);
     const push = (
@@ -226,7 +227,7 @@ export class ServiceBuilder {
   ): void {
     const { inspect } = this.#facts;
     const settings = this.#settings;
-    // Refused services count too, because the limit is also one of work.
+    // Rejected services count too, because the limit also bounds the work.
     this.#size += applied.size + name.length;
     if (!this.#hasRoom()) return;
     const refusal = this.#refusalOf(name, id);
@@ -403,7 +404,7 @@ export class ServiceBuilder {
     this.#notes.add(`${reason}; ${hint}`);
   }
 
-  /** Weights, tag override, token. */
+  /** Reads the weights, tag override and token. */
   #extras(applied: Applied): Partial<ServiceDefinition> {
     const weight = (key: string, min: number): number | undefined => {
       const variable = applied.filled(key);
@@ -446,7 +447,7 @@ export class ServiceBuilder {
   }
 }
 
-/** `9002` for a wildcard, `10.0.0.2:9002` for a specific address. */
+/** Formats a binding as `9002` for a wildcard or `10.0.0.2:9002` for a specific address. */
 function bindingText(binding: HostBinding): string {
   const { address, port } = (binding.ipv4 ?? binding.ipv6)!;
   return address === '0.0.0.0' || address === '::' ? String(port) : `${address}:${port}`;

@@ -6,22 +6,22 @@ import type { Skipped } from './decisions.ts';
 
 export interface Candidate extends ContainerPort {
   readonly reach: Reach;
-  /** Who says that there is such a port, when it is not the engine: `label SERVICE_PORT`. */
+  /** The variable that declares the port (`label SERVICE_PORT`), if the port does not come from the engine. */
   readonly saidBy?: Variable;
 }
 
 export type Reach =
   | { readonly kind: 'published'; readonly bindings: readonly HostBinding[]; readonly because: string }
-  /** Host network: the port is the host's own. */
+  /** The container uses the host network, so the port is a host port. */
   | { readonly kind: 'host' }
-  /** macvlan, ipvlan: the container has an address of its own on the LAN. */
+  /** The container has its own LAN address (macvlan, ipvlan). */
   | { readonly kind: 'direct' }
-  /** Nothing leads to it from the host. */
+  /** The port is not reachable through the host. */
   | ({ readonly kind: 'unpublished' } & Omit<Skipped, 'port'>)
-  /** The engine knows no address at all; one that somebody gives will do. */
+  /** The engine has no address for the container, but a label or the ECS agent can provide one. */
   | ({ readonly kind: 'elsewhere' } & Omit<Skipped, 'port'>);
 
-/** The ports of the host that lead to the container's port. */
+/** Returns the host ports that the container port is published on. */
 export function hostPortsOf(reach: Reach): number[] {
   return reach.kind === 'published' ? reach.bindings.map(({ ipv4, ipv6 }) => (ipv4 ?? ipv6)!.port) : [];
 }

@@ -1,6 +1,7 @@
 /**
- * Tag lists: commas separate, `\,` is a comma, empty elements vanish. Blanks around a tag go, too: people write "blue,
- * green", and no DNS question ever finds " green". Tags keep the order they were written in; each tag once.
+ * Parses tag lists. Commas separate tags, `\,` is a literal comma, and empty tags are dropped. Whitespace around a tag
+ * is trimmed, because users write "blue, green" and no DNS query can match " green". Tags keep their order, and
+ * {@link unique} removes duplicates.
  */
 export function splitTags(text: string): string[] {
   const tags: string[] = [];

@@ -1,6 +1,6 @@
 /**
- * Why no port of the host leads to a port of a container, and what to do about it that this container's network mode and
- * orchestrator accept.
+ * Explains why a container port is not published on the host, and suggests fixes that suit the container's network mode
+ * and orchestrator.
  */
 import type { ContainerInspect } from '../../interfaces/index.ts';
 import { type ContainerFacts, containerName, ecsLabels, labelsOf, swarmLabels } from '../engine/container-facts.ts';
@@ -8,10 +8,10 @@ import type { ContainerPort } from './container-port.ts';
 import { byLabel, byPublishing, type Skipped } from './decisions.ts';
 import { ingressNetwork, onlyInternalNetworks } from './networks.ts';
 
-/** Everyday beginning of a reason; logged more quietly than others. */
+/** The prefix of the most common skip reason, which is logged at debug level. */
 export const notPublished = 'not published on the host';
 
-/** Why no port of the host leads to a port of the container, and what this container's engine accepts to change it. */
+/** Returns the reason why a port is not published and the fixes that apply to this container. */
 export function whyUnpublished(
   facts: ContainerFacts,
   network: ContainerInspect,
@@ -64,7 +64,7 @@ function isOnIngress(inspect: ContainerInspect): boolean {
   return Object.hasOwn(inspect.NetworkSettings?.Networks ?? {}, ingressNetwork);
 }
 
-/** Why a container without any network has no address. */
+/** Explains why a container in network mode `none` has no address. */
 export function withoutNetwork(network: ContainerInspect): Omit<Skipped, 'port'> {
   const set = [byLabel('SERVICE_IP')];
   if (!isEcsPause(network)) {
@@ -84,7 +84,7 @@ export function withoutNetwork(network: ContainerInspect): Omit<Skipped, 'port'>
   };
 }
 
-/** ECS gives a task a container that only holds its network. */
+/** The name of the pause container that ECS creates to own a task's network namespace. */
 const ecsPause = '~internal~ecs~pause';
 
 export function isEcsPause(network: ContainerInspect): boolean {
@@ -92,8 +92,8 @@ export function isEcsPause(network: ContainerInspect): boolean {
 }
 
 /**
- * Whether `network` holds the network of this container alone and publishes its ports in its place: ECS does so for
- * Service Connect on the bridge, and takes the ports from the container itself.
+ * Returns whether `network` is a pause container dedicated to this container. For Service Connect in bridge mode, ECS
+ * moves the container's published ports to such a pause container.
  */
 export function isPauseOf(network: ContainerInspect, inspect: ContainerInspect): boolean {
   const name = labelsOf(inspect)[ecsLabels.container];

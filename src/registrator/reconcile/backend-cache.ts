@@ -1,6 +1,7 @@
 /**
- * What the backend holds, as far as we know: its last list, kept up to date with our own writes. A list that was asked
- * for before one of our writes ended is older than that write, so those services keep what we know of them.
+ * Caches the backend's services. The cache contains the last list, updated with the registrator's writes. A list that
+ * was requested before a write finished may be stale, so the cached entries of the written services take precedence
+ * over it.
  */
 import type { ServiceDefinition } from '../../model/index.ts';
 import type { HeldService } from '../backend.ts';
@@ -10,15 +11,15 @@ import { metaKeys, type Ownership, ownershipOf } from './ownership.ts';
 interface Entry {
   readonly held: HeldService;
   readonly owner: Ownership | undefined;
-  /** A write failed and may still have been done: never equal to anything. */
+  /** A write failed but may have been applied, so the entry never counts as up to date. */
   readonly uncertain: boolean;
 }
 
 export class HeldView {
   #entries = new Map<string, Entry>();
-  /** Service ids by container, for services with any mark of ours. */
+  /** The IDs of services with ownership metadata from any engine, by container. */
   #byContainer = new Map<string, Set<string>>();
-  /** Ids written while a list is under way. */
+  /** The IDs that were written while a list request is in progress. */
   #written: Set<string> | undefined;
 
   get(id: string): HeldService | undefined {
@@ -29,19 +30,19 @@ export class HeldView {
     return [...this.#entries.values()].map((entry) => entry.held);
   }
 
-  /** Our services of one container on one of these engines. */
+  /** Returns the IDs of the services that a container on one of these engines owns. */
   ownedBy(container: string, engines: ReadonlySet<string>): string[] {
     return [...(this.#byContainer.get(container) ?? [])].filter((id) =>
       engines.has(this.#entries.get(id)!.owner!.engine),
     );
   }
 
-  /** Containers that have services of ours on one of these engines. */
+  /** Returns the containers on these engines that own services. */
   owners(engines: ReadonlySet<string>): string[] {
     return [...this.#byContainer.keys()].filter((container) => this.ownedBy(container, engines).length > 0);
   }
 
-  /** Reads the backend's list. */
+  /** Reloads the cache from the backend's list. */
   async refresh(list: () => Promise<ReadonlyMap<string, HeldService>>): Promise<void> {
     const written = new Set<string>();
     this.#written = written;
@@ -61,7 +62,7 @@ export class HeldView {
     }
   }
 
-  /** Before and after every write of the id. */
+  /** Protects the entry from a list request in progress. It must be called before and after every write. */
   touch(id: string): void {
     this.#written?.add(id);
   }
@@ -72,17 +73,17 @@ export class HeldView {
     this.touch(held.id);
   }
 
-  /** A registration was accepted. */
+  /** Records a successful registration. */
   registered(definition: ServiceDefinition & { readonly id: string }): void {
     this.#store(definition, false);
   }
 
-  /** A registration failed: the backend may have it or not. */
+  /** Records a failed registration that the backend may still have applied. */
   unsure(definition: ServiceDefinition & { readonly id: string }): void {
     this.#store(definition, true);
   }
 
-  /** Something about the service is not as we believed: the next look writes it again. */
+  /** Invalidates a service's entry, so that the next reconciliation writes the service again. */
   doubt(id: string): void {
     const entry = this.#entries.get(id);
     if (entry !== undefined) this.#put(id, { ...entry, uncertain: true });
@@ -104,7 +105,7 @@ export class HeldView {
     this.touch(serviceId);
   }
 
-  /** Whether nothing needs to be written for this service. */
+  /** Returns whether the service is up to date in the backend. */
   holds(desired: DesiredService): boolean {
     const entry = this.#entries.get(desired.id);
     if (entry === undefined || entry.uncertain) return false;
@@ -115,7 +116,7 @@ export class HeldView {
       held.address === definition.address &&
       held.port === definition.port &&
       sameMeta(held.meta, definition.meta ?? {}) &&
-      // With tag override the tags are other people's to change.
+      // With tag override enabled, other API clients may change the tags.
       (definition.enableTagOverride === true || sameList(held.tags, definition.tags ?? [])) &&
       (definition.checks ?? []).every((check) => held.checks.has(check.id!))
     );
@@ -159,7 +160,7 @@ export class HeldView {
   }
 }
 
-/** Meta with the digest: equal Meta means equal definitions. */
+/** The metadata includes the digest, so equal metadata implies equal definitions. */
 function sameMeta(a: Readonly<Record<string, string>>, b: Readonly<Record<string, string>>): boolean {
   if (a[metaKeys.digest] !== b[metaKeys.digest]) return false;
   const keys = Object.keys(a);

@@ -1,8 +1,8 @@
 import { type Clock, type Logger, type Metrics, sleep } from '../../interfaces/index.ts';
 /**
- * Makes the backend hold what one service should be: registers only when something differs, feeds the checks that are
- * ours to feed, removes, and says goodbye at the end. It knows what the backend holds; whose turn it is to write, the
- * loop decides.
+ * Writes services to the backend. It registers a service only if it has changed, updates managed checks, deregisters
+ * services, and can remove all owned services at shutdown. It maintains the backend cache, while the reconciler decides
+ * which container may write.
  */
 import type { ServiceDefinition } from '../../model/index.ts';
 import type { HeldService, Holders, RegistrationBackend } from '../backend.ts';
@@ -13,21 +13,21 @@ import { checkConflict, conflictOf, type Writer } from './conflicts.ts';
 import { ownershipOf, sealed } from './ownership.ts';
 import { Limiter, withDeadline } from './retry.ts';
 
-/** Deadline of one request to the backend, ms. */
+/** The timeout of one backend request, in ms. */
 const backendTimeoutMs = 10_000;
-/** Tries for each service when everything is deregistered at the end, and the wait between them, ms. */
+/** The number of attempts to deregister all services at shutdown, and the delay between attempts in ms. */
 const farewellTries = 3;
 const farewellWaitMs = 500;
-/** Services deregistered at once at the end. */
+/** The maximum number of concurrent deregistrations at shutdown. */
 const farewellsMax = 16;
 
-/** The backend could not be reached; the whole backend is down, not one service. */
+/** The backend is unreachable. This affects all services, not only the current one. */
 export class BackendLost extends Error {}
 
-/** For whom is written. */
+/** Identifies the container that a write is made for. */
 export interface Writing extends Writer {
   readonly containerName: string;
-  /** Wall time of the event that led to it, ms. */
+  /** The wall-clock time of the event that caused the write, in ms. */
   readonly eventMs: number | undefined;
 }
 
@@ -37,37 +37,37 @@ export interface BackendWriterParts {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly stopping: AbortSignal;
-  /** Called at each request that got no answer. */
+  /** Called for each request that got no response. */
   lost(error: Error): void;
 }
 
 export class BackendWriter {
   readonly #parts: BackendWriterParts;
   readonly #view = new HeldView();
-  /** What we last told each fed check, by container. */
+  /** The last update of each managed check, by container and check ID. */
   readonly #fed = new Map<string, Map<string, { status: string; output: string; atMs: number }>>();
-  /** Check ID → service ID, for writes in progress, which a read may not show yet. */
+  /** Maps check IDs to service IDs for writes in progress, which a read may not show yet. */
   readonly #checksInProgress = new Map<string, string>();
 
   constructor(parts: BackendWriterParts) {
     this.#parts = parts;
   }
 
-  /** What the backend holds, as far as we know. */
+  /** The cached state of the backend. */
   get view(): Omit<HeldView, 'refresh'> {
     return this.#view;
   }
 
-  /** Reads what the backend holds. */
+  /** Reloads the cache from the backend. */
   async refresh(): Promise<void> {
     await this.#view.refresh(() => this.#tell('list of services', (signal) => this.#parts.backend.list(signal)));
   }
 
   /**
-   * Registers when needed and feeds the checks we feed.
-   * @param problems takes what could not be done as wanted.
-   * @returns a note when another owner holds one of the service's IDs; nothing is written then.
-   * @throws BackendLost, or the backend's refusal.
+   * Registers the service if necessary and updates its managed checks.
+   * @param problems Receives a message for each part that could not be applied.
+   * @returns A note if another owner holds one of the service's IDs. Nothing is written in that case.
+   * @throws BackendUnavailableError, or the error with which the backend rejected a request.
    */
   async write(writing: Writing, service: DesiredService, problems: string[]): Promise<string | undefined> {
     const isDue = (check: FedCheck): boolean => this.#isDue(writing.container, service.id, check);
@@ -77,7 +77,7 @@ export class BackendWriter {
     if (taken !== undefined) return checkConflict(taken, this.#checksInProgress.get(taken)!);
     for (const id of checkIds) this.#checksInProgress.set(id, service.id);
     try {
-      // The view may be a minute old, and files and the API write without notice.
+      // The cache may be a minute old, and configuration files and API clients can change services at any time.
       const holders = await this.#holders(service.id, checkIds, writing.container);
       const conflict = conflictOf(service, holders, writing);
       if (conflict === undefined) await this.#write(writing, service, holders.service, problems);
@@ -108,10 +108,10 @@ export class BackendWriter {
       } catch (error) {
         const degraded = error instanceof BackendLost ? undefined : withoutChecks(service, (error as Error).message);
         if (degraded === undefined) throw error;
-        // One refused check must not lose the service.
+        // A rejected check must not prevent the service from being registered.
         problems.push(`${service.id}: the agent refuses its checks, registered without: ${(error as Error).message}`);
         if (!this.#view.holds(degraded)) {
-          // The note has a check ID of its own.
+          // The note check has a separate check ID, which may also be in use.
           const holders = await this.#holders(
             service.id,
             degraded.fed.map(({ checkId }) => checkId),
@@ -128,8 +128,8 @@ export class BackendWriter {
 
   /**
    * Removes a service unless another owner has replaced it.
-   * @param container undefined for a leftover, which has no mark.
-   * @returns false when the service was left alone.
+   * @param container Undefined for a leftover service, which has no ownership metadata.
+   * @returns False if the service was not removed.
    */
   async deregister(id: string, container: string | undefined): Promise<boolean> {
     const { service } = await this.#holders(id, [], container);
@@ -147,7 +147,7 @@ export class BackendWriter {
     return true;
   }
 
-  /** Forgets what was told to checks of a container that it has no more. */
+  /** Drops the update records of managed checks that the container no longer has. */
   keepFed(container: string, services: readonly DesiredService[]): void {
     const told = this.#fed.get(container);
     if (told === undefined) return;
@@ -187,8 +187,8 @@ export class BackendWriter {
   }
 
   /**
-   * A check that exists keeps its status: an initial status sent again would reset it. What we feed carries the status
-   * it should have now.
+   * Omits the initial status of existing checks, because sending it again would reset their status. Managed checks keep
+   * the status field, which contains their current status.
    */
   #keepingStatus({ definition, fed }: DesiredService): ServiceDefinition {
     const held = this.#view.get(definition.id)?.checks;
@@ -203,8 +203,8 @@ export class BackendWriter {
   }
 
   /**
-   * A check is fed when it says something else than it should, when we have not spoken to it yet, and long before its
-   * TTL is over.
+   * A managed check is updated if its status or output is outdated, if this process has not updated it yet, or if a
+   * quarter of its TTL has passed.
    */
   #isDue(container: string, serviceId: string, { checkId, status, output }: FedCheck): boolean {
     if (status === undefined) return false;
@@ -223,7 +223,7 @@ export class BackendWriter {
     try {
       await this.#tell('check update', (signal) => backend.setCheckStatus(checkId, status, output, signal));
     } catch (error) {
-      // The check may not be there: register the service again at the next try.
+      // The check may be missing, so the next attempt registers the service again.
       this.#view.doubt(serviceId);
       throw error;
     }
@@ -232,7 +232,7 @@ export class BackendWriter {
     this.#view.checkFed(serviceId, checkId, status, output);
   }
 
-  /** A request to the backend; no answer at all means that the backend is down. */
+  /** Sends a request to the backend. A request that gets no response marks the backend as down. */
   async #tell<T>(what: string, request: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { backend, clock, stopping } = this.#parts;
     try {
@@ -244,7 +244,7 @@ export class BackendWriter {
     }
   }
 
-  /** Removes everything of these engines, whether or not we are being stopped; what fails is logged. */
+  /** Deregisters all services of these engines, ignoring the stop signal. Failures are logged. */
   async farewell(engineIds: ReadonlySet<string>): Promise<void> {
     const { backend, clock, logger } = this.#parts;
     const never = new AbortController().signal;
@@ -277,7 +277,9 @@ export class BackendWriter {
   }
 }
 
-/** The service with only the checks we feed, and a critical note; undefined when there is nothing to leave out. */
+/**
+ * Returns the service with only its managed checks and a critical note check, or undefined if it has no other checks.
+ */
 function withoutChecks(service: DesiredService, reason: string): DesiredService | undefined {
   const fedIds = new Set(service.fed.map((each) => each.checkId));
   const kept = (service.definition.checks ?? []).filter((check) => fedIds.has(check.id!));
@@ -295,7 +297,7 @@ function withoutChecks(service: DesiredService, reason: string): DesiredService 
   };
 }
 
-/** The backend answered and refused; see {@link RegistrationBackend}. */
+/** Returns whether the backend responded with an error. See {@link RegistrationBackend}. */
 function isRefusal(error: unknown): boolean {
   return error instanceof Error && 'statusCode' in error && typeof error.statusCode === 'number';
 }

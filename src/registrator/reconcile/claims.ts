@@ -1,14 +1,14 @@
 /**
- * Which container may hold which service ID. Two containers that ask for one ID (`SERVICE_ID`, or a name that passes
- * from an old container to its replacement) would overwrite each other for ever; the first keeps it, the other waits
- * and is told when it is free. A container that has ended and is only kept gives way to one that runs. Each write to
- * an ID is made by the holder of its claim, whose steps are serial, so writes to one ID never overlap.
+ * Assigns each service ID to one container. Two containers that request the same ID (through `SERVICE_ID`, or a name
+ * that a replacement container reuses) would otherwise overwrite each other forever. The first container keeps the ID,
+ * and the other is notified when it is released. A stopped container whose services are only retained yields to a
+ * running one. Only the claim holder writes to an ID, and its steps run serially, so writes to one ID never overlap.
  */
 export class Claims {
   readonly #holders = new Map<string, { readonly container: string; weak: boolean }>();
   readonly #waiting = new Map<string, Set<string>>();
 
-  /** The container in the way, or undefined when the claim is (now) the asker's. */
+  /** Claims an ID. Returns undefined on success, or the container that holds the claim. */
   take(id: string, container: string, weak = false): string | undefined {
     const holder = this.#holders.get(id);
     if (holder !== undefined && holder.container !== container && !(holder.weak && !weak)) {
@@ -24,7 +24,7 @@ export class Claims {
     return this.#holders.get(id)?.container;
   }
 
-  /** Gives the claim up; returns the containers that wait for it. */
+  /** Releases the claim and returns the containers that are waiting for it. */
   release(id: string, container: string): readonly string[] {
     this.#stopWaiting(id, container);
     if (this.#holders.get(id)?.container !== container) return [];

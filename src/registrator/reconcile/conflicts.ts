@@ -10,11 +10,11 @@ export interface Writer {
   readonly container: string;
   /** The IDs that the container's engine has had. */
   readonly engines: ReadonlySet<string>;
-  /** Whether the operator has asked to clean up after gliderlabs/registrator. */
+  /** Whether `-cleanup` is set, which allows replacing the services of gliderlabs/registrator. */
   readonly importsLeftovers: boolean;
 }
 
-/** Returns a note that says who holds one of the service's IDs, or undefined when the service may be written. */
+/** Returns a note that names the owner of a conflicting ID, or undefined if the service may be written. */
 export function conflictOf(service: DesiredService, holders: Holders, writer: Writer): string | undefined {
   const held = holders.service;
   if (held !== undefined && !mayReplace(service, held, writer)) {
@@ -28,7 +28,7 @@ export function conflictOf(service: DesiredService, holders: Holders, writer: Wr
   return undefined;
 }
 
-/** @param serviceId "" for a check of the node. */
+/** @param serviceId "" for a node check. */
 export function checkConflict(checkId: string, serviceId: string): string {
   const owner = serviceId === '' ? 'the node' : `service ${serviceId}`;
   return `check ID ${checkId} is held by ${owner}; give the container another SERVICE_ID`;
@@ -37,14 +37,15 @@ export function checkConflict(checkId: string, serviceId: string): string {
 function mayReplace(service: DesiredService, held: HeldService, writer: Writer): boolean {
   if (held.isFromFile === true) return false;
   const owner = ownershipOf(held);
-  // Claims decide between the containers of one engine.
+  // `Claims` resolves conflicts between containers of the same engine.
   if (owner !== undefined && (writer.engines.has(owner.engine) || owner.container === writer.container)) return true;
   return isLeftover(service, held, writer.importsLeftovers);
 }
 
 /**
- * Whether an earlier registrator made this entry for the same container. gliderlabs/registrator leaves no mark, so the
- * evidence is what labels cannot forge: the default ID, or a port that the engine reports for the container.
+ * Returns whether an earlier registrator created this entry for the same container. gliderlabs/registrator writes no
+ * ownership metadata, so the evidence must be something that labels cannot forge: the default ID, or a port that the
+ * engine reports for the container.
  */
 function isLeftover(service: DesiredService, held: HeldService, acceptsAnyAddress: boolean): boolean {
   const { name, address, port } = service.definition;

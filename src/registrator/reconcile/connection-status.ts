@@ -1,22 +1,25 @@
-/** Whether the engine and the backend answer, since when, and why not. A change is logged once. */
+/**
+ * Tracks the connection state of the engine or the backend, with the time of the last change and the last error. Each
+ * change is logged once.
+ */
 import type { Clock, Logger, Metrics } from '../../interfaces/index.ts';
 
 export interface LinkStatus {
   readonly name: string;
   readonly state: 'connecting' | 'up' | 'down';
-  /** Wall time of the last change, ms. */
+  /** The wall-clock time of the last change, in ms. */
   readonly sinceMs: number;
   readonly lastError: string | undefined;
 }
 
 interface LinkWords {
-  /** Name of the partner's field in the log and of its gauge. */
+  /** The name of the log field and the prefix of the gauge. */
   readonly key: string;
   readonly up: string;
-  /** Where it has not answered since the start. */
+  /** The message for a connection that has never been up. */
   readonly missing: string;
   readonly down: string;
-  /** Whether a new reason is told though nothing else has changed. */
+  /** Whether a different error is logged while the connection stays down. */
   readonly tellsEachReason: boolean;
 }
 
@@ -45,7 +48,7 @@ export class Link {
   #status: LinkStatus;
   #wasUp = false;
 
-  /** @param changed called when the status has changed. */
+  /** @param changed Called when the status has changed. */
   constructor(
     name: string,
     words: LinkWords,

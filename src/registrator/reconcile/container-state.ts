@@ -1,7 +1,7 @@
 /**
- * Whether a container's services should be there. It remembers the little that one look at the engine cannot tell: how
- * often the container started lately, that a terminating signal is under way, and when it ended. No clock of its own:
- * times come with each call.
+ * Decides whether a container's services should be registered. It tracks the state that a single inspect response
+ * lacks: recent starts, a pending terminating signal and the exit time. It has no clock, so the caller passes the
+ * current time.
  */
 import { formatGoDurationMs } from '../../codec/index.ts';
 import type { ContainerInspect } from '../../interfaces/index.ts';
@@ -9,17 +9,17 @@ import { isRunning } from '../engine/container-facts.ts';
 import type { RegistratorOptions } from '../options.ts';
 
 export type Verdict = {
-  /** Look again after this time, ms. */
+  /** The delay before the container must be inspected again, in ms. */
   readonly recheckMs?: number;
 } & (
   | {
-      /** Running: registered as mapped. */
+      /** The container is running, and its services are registered as mapped. */
       readonly kind: 'present';
-      /** Why its services are critical nevertheless. */
+      /** The reason why the services are critical although the container is running. */
       readonly note?: string;
     }
   | {
-      /** Not running, but its services stay; with a note they are critical. */
+      /** The container is not running, but its services stay registered. They are critical if `note` is set. */
       readonly kind: 'kept';
       readonly note?: string;
     }
@@ -28,20 +28,20 @@ export type Verdict = {
 
 type Policy = Pick<RegistratorOptions, 'deregister' | 'onStop' | 'flapsMax' | 'flapWindowMs'>;
 
-/** The engine's own default between the stop signal and SIGKILL, ms. */
+/** The engine's default delay between the stop signal and SIGKILL, in ms. */
 const stopTimeoutMsDefault = 10_000;
-/** Time the engine needs to take a killed container down, ms. */
+/** The time that the engine needs to tear down a killed container, in ms. */
 const stopSlackMs = 2_000;
-/** A container in removal is looked at again after this time, ms, should its last event be lost. */
+/** A container that is being removed is inspected again after this delay, in ms, in case its last event is lost. */
 const removingRecheckMs = 1_000;
 /**
- * The engine's pause before it starts a container again: the first, twice as much each further time, ms. A run of ten
- * seconds makes it begin anew.
+ * The engine's initial restart delay, in ms. It doubles with each restart and resets after the container has run for
+ * ten seconds.
  */
 const restartPauseMs = 100;
-/** What a start itself may take on a busy host, ms: no sign of a longer pause. */
+/** The time that a start can take on a busy host, in ms. It is not counted as restart delay. */
 const startSlackMs = 2_000;
-/** Bit that shells and the engine add to a signal number in an exit code, and the highest signal. */
+/** The offset that shells and the engine add to a signal number in an exit code, and the highest signal number. */
 const signalExitBase = 128;
 const signalMax = 64;
 
@@ -54,10 +54,10 @@ const signalNumbers: Readonly<Record<string, number>> = {
   USR2: 12,
   TERM: 15,
 };
-/** Signals that end a container when it has no stop signal of its own. */
+/** The signals that count as terminating, in addition to the container's configured stop signal. */
 const terminating: ReadonlySet<number> = new Set([2, 3, 9, 15]);
 
-/** Number of `15`, `TERM`, `SIGTERM`, `SIGRTMIN+3`; undefined when it is none. */
+/** Parses a signal such as `15`, `TERM`, `SIGTERM` or `SIGRTMIN+3`. Returns undefined for an unknown signal. */
 export function signalNumber(text: string): number | undefined {
   const name = text.trim().toUpperCase().replace(/^SIG/, '');
   if (/^\d+$/.test(name)) return Number(name);
@@ -67,7 +67,7 @@ export function signalNumber(text: string): number | undefined {
 }
 
 export class Lifecycle {
-  /** Times of the last starts, oldest first; at most `flapsMax`. */
+  /** The times of the most recent starts, oldest first. At most `flapsMax` are kept. */
   readonly #starts: number[] = [];
   #startedAt = '';
   #restartCount = 0;
@@ -75,7 +75,9 @@ export class Lifecycle {
   #endedAtMs: number | undefined;
   #exitCode: number | undefined;
 
-  /** A `kill` event. `inspect` is the last one we have, for the container's own stop signal and time. */
+  /**
+   * Records a `kill` event. `inspect` is the latest inspect response, which provides the stop signal and stop timeout.
+   */
   killed(signalText: string | undefined, inspect: ContainerInspect | undefined, nowMs: number): void {
     const number = signalText === undefined ? undefined : signalNumber(signalText);
     if (number === undefined) return;
@@ -85,14 +87,14 @@ export class Lifecycle {
     this.#signal = { number, untilMs: nowMs + timeoutMs + stopSlackMs };
   }
 
-  /** One look at the engine; undefined = the container is gone. */
+  /** Records an inspect response. Undefined means that the container was removed. */
   observed(inspect: ContainerInspect | undefined, policy: Policy, nowMs: number, wallMs: number): void {
     const state = inspect?.State;
     if (inspect !== undefined && state?.Running === true) {
       const startedAt = state.StartedAt ?? '';
       const first = this.#startedAt === '';
       if (startedAt !== this.#startedAt && (first || isRunning(inspect))) {
-        // Restarts that came between two looks show in the engine's counter.
+        // The engine's restart count reveals restarts that happened between two inspections.
         const missed = Math.max(1, (inspect.RestartCount ?? 0) - this.#restartCount);
         for (let i = 0; i < (first ? 1 : missed); i++) this.#starts.push(nowMs);
         const inARow = startsInARow(inspect, nowMs, wallMs);
@@ -110,12 +112,12 @@ export class Lifecycle {
     while (this.#starts.length > policy.flapsMax) this.#starts.shift();
   }
 
-  /** Whether nothing is remembered that a later look would need. */
+  /** Returns whether all recorded starts have expired, so that this state can be discarded. */
   forgettable(policy: Policy, nowMs: number): boolean {
     return this.#starts.every((start) => start + policy.flapWindowMs <= nowMs);
   }
 
-  /** What follows from the last look. */
+  /** Returns the verdict for the latest inspect response. */
   judge(inspect: ContainerInspect | undefined, policy: Policy, nowMs: number, wallMs: number): Verdict {
     const loop = this.#loop(policy, nowMs, inspect?.State?.Restarting === true);
     if (inspect !== undefined && isRunning(inspect)) {
@@ -153,17 +155,20 @@ export class Lifecycle {
     }
   }
 
-  /** Since when it has not been running: the engine's word survives our restarts, our own memory a removal. */
+  /**
+   * Returns the time since the container exited. The engine's timestamp survives a registrator restart, and the
+   * recorded time survives the container's removal.
+   */
   #endedSinceMs(inspect: ContainerInspect | undefined, nowMs: number, wallMs: number): number {
     const finished = Date.parse(inspect?.State?.FinishedAt ?? '');
-    // The engine writes year 1 for "never".
+    // The engine reports year 1 for a container that has never exited.
     if (finished > 0) return Math.max(0, wallMs - finished);
     return this.#startedAt === '' && inspect === undefined ? Infinity : nowMs - (this.#endedAtMs ?? nowMs);
   }
 
   /**
-   * The engine's pause between two starts grows to a minute, so the window loses one start before the next comes: who
-   * waits for it is still in the loop.
+   * Detects a restart loop. The engine's restart delay grows to a minute, so the oldest start can leave the window
+   * before the next start. A container that is waiting to be restarted therefore still counts as looping.
    */
   #loop(policy: Policy, nowMs: number, isRestarting: boolean): { note: string; recheckMs: number } | undefined {
     if (policy.flapsMax === 0 || this.#starts.length < policy.flapsMax) return undefined;
@@ -178,13 +183,14 @@ export class Lifecycle {
 }
 
 /**
- * Times of the last starts as the engine's pauses tell them, for who was not there: the longer the last one, the more
- * came before it, and none was longer. The engine's counter begins anew when a person starts the container.
+ * Estimates the times of recent starts that the registrator did not observe. The length of the last restart delay
+ * implies how many restarts preceded it, and no earlier delay was longer. The engine resets its restart count when a
+ * user starts the container.
  */
 function startsInARow({ RestartCount = 0, State }: ContainerInspect, nowMs: number, wallMs: number): number[] {
   const startedMs = Date.parse(State?.StartedAt ?? '');
   const isPausing = State?.Restarting === true;
-  // Of a pause that is not over we know the least it can be.
+  // If the delay is still in progress, the elapsed time is a lower bound.
   const pauseMs = (isPausing ? wallMs : startedMs) - Date.parse(State?.FinishedAt ?? '');
   const pauses = Math.min(RestartCount, 1 + Math.floor(Math.log2((pauseMs - startSlackMs) / restartPauseMs)));
   if (!(pauses > 0)) return [];
@@ -193,7 +199,10 @@ function startsInARow({ RestartCount = 0, State }: ContainerInspect, nowMs: numb
   return Array.from({ length: starts }, (_, index) => lastMs - (starts - 1 - index) * pauseMs);
 }
 
-/** Whether an exit code is a failure: not 0 and not the end by a signal; a plain `exit 255` is one. */
+/**
+ * Returns whether an exit code is a failure, which excludes 0 and termination by a signal. A plain `exit 255` is a
+ * failure.
+ */
 export function isFailure(exitCode: number): boolean {
   if (exitCode === 0) return false;
   return !(exitCode > signalExitBase && exitCode <= signalExitBase + signalMax);

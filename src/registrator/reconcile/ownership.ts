@@ -1,15 +1,14 @@
 /**
- * How a service says that it is ours. The mark is plain Meta, because Meta is the one thing that survives in the
- * persisted state of any Consul agent: which engine, container and port it stands for, and a digest of the whole
- * definition. The digest is what reconciliation compares, so a changed check interval is seen although no agent tells
- * us the interval back.
+ * Defines the metadata that marks a service as owned by a Portolan registrator. Service Meta is used because every
+ * Consul agent persists it. It records the engine, container and port, and a digest of the whole definition.
+ * Reconciliation compares digests, so it detects a changed check interval although agents do not report intervals.
  *
  * | key                  | value                                                               |
  * | -------------------- | ------------------------------------------------------------------- |
  * | `external-source`    | `portolan`                                                          |
  * | `portolan-engine`    | id of the engine                                                    |
  * | `portolan-container` | full container id                                                   |
- * | `portolan-port`      | `80/tcp`, with `@9002` for a further binding; "0" without ports     |
+ * | `portolan-port`      | `80/tcp`, with `@9002` for an extra binding; "0" without ports      |
  * | `portolan-digest`    | digest of the definition                                            |
  */
 import { createHash } from 'node:crypto';
@@ -25,7 +24,7 @@ export const metaKeys = {
 } as const;
 
 const sourceName = 'portolan';
-/** Hex digits of the digest: 64 bits, far more than the definitions one container ever has. */
+/** The number of hex digits in the digest. 64 bits are ample for the few definitions that one container has. */
 const digestLength = 16;
 
 export interface Ownership {
@@ -35,7 +34,7 @@ export interface Ownership {
   readonly digest: string;
 }
 
-/** Meta pairs of a mark; the digest is added by {@link sealed}. */
+/** Returns the ownership metadata. {@link withDigest} fills in the digest. */
 export function markOf(ownership: Omit<Ownership, 'digest'>): Record<string, string> {
   return {
     [metaKeys.source]: sourceName,
@@ -46,7 +45,9 @@ export function markOf(ownership: Omit<Ownership, 'digest'>): Record<string, str
   };
 }
 
-/** The definition with its digest. Statuses of fed checks change all the time and are no part of it. */
+/**
+ * Returns the definition with its digest. The statuses of managed checks change often and are excluded from the digest.
+ */
 export function sealed<T extends ServiceDefinition>(definition: T, fedCheckIds: ReadonlySet<string>): T {
   const checks = (definition.checks ?? []).map((check) =>
     check.id !== undefined && fedCheckIds.has(check.id) ? { ...check, status: '' } : check,
@@ -56,7 +57,7 @@ export function sealed<T extends ServiceDefinition>(definition: T, fedCheckIds: 
   return { ...definition, meta: { ...definition.meta, [metaKeys.digest]: digest } };
 }
 
-/** The mark of a service some agent holds; undefined when it is not ours. */
+/** Returns the ownership metadata of a registered service, or undefined if no Portolan registrator owns it. */
 export function ownershipOf(held: Pick<HeldService, 'meta' | 'isFromFile'>): Ownership | undefined {
   if (held.isFromFile === true) return undefined;
   const { [metaKeys.engine]: engine, [metaKeys.container]: container, [metaKeys.port]: port } = held.meta;
@@ -65,8 +66,8 @@ export function ownershipOf(held: Pick<HeldService, 'meta' | 'isFromFile'>): Own
 }
 
 /**
- * Container name in an ID of the reference program with our own host name in front; undefined for every other ID (step
- * 3).
+ * Returns the container name from a gliderlabs/registrator service ID that starts with `hostname`, or undefined for any
+ * other ID.
  */
 export function leftoverContainer(id: string, hostname: string): string | undefined {
   const match = /^(.+?):([A-Za-z0-9][A-Za-z0-9_.-]+):[0-9]+(:udp)?$/.exec(id);

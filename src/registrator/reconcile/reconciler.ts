@@ -1,9 +1,11 @@
 /**
- * The loop that makes the backend equal to the engine. Level-triggered: an event says only which container to look at;
- * what is written follows from what is seen then. One worker for each container, whose steps are serial; events that
- * come meanwhile are one more look. A full reconciliation — subscribe, list, look at everything running and everything
- * owned — runs at the start, after each loss of the engine or the backend, and slowly all the time, so that no lost
- * event and no failed write lasts.
+ * Reconciles the backend's services with the engine's containers. The loop is level-triggered: an event only identifies
+ * the container to inspect, and the writes depend on its current state. Each container has one worker that runs its
+ * steps serially, and events that arrive during a step are coalesced into one more step.
+ *
+ * A full reconciliation lists the containers and inspects each one that is running or owns services. It runs at
+ * startup, after the engine or the backend reconnects, and periodically, so lost events and failed writes are
+ * eventually corrected.
  */
 import { setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
@@ -40,17 +42,23 @@ import { Lifecycle, type Verdict } from './container-state.ts';
 import { leftoverContainer, ownershipOf } from './ownership.ts';
 import { Backoff, Limiter } from './retry.ts';
 
-/** Containers worked on at once: enough to hide latency, too few to be a storm. */
+/**
+ * The number of containers that are processed concurrently. It hides latency without overloading the engine or the
+ * backend.
+ */
 const workersMax = 16;
-/** Waits between tries for one container and for the backend, ms. */
+/** The retry delays for one container and for the backend, in ms. */
 const retryFirstMs = 500;
 const retryMaxMs = 60_000;
 const backendRetryMaxMs = 15_000;
-/** Podman's `kill` names no signal: look what became of the container after this time, ms. */
+/** Podman's `kill` event does not include the signal, so the container is inspected after this delay, in ms. */
 const killLookMs = 500;
-/** Time until a service is tried again whose ID another owner holds, ms; its removal causes no event. */
+/**
+ * The retry delay for a service whose ID another owner holds, in ms. Polling is needed because removing that service
+ * causes no event.
+ */
 const conflictRetryMs = 5_000;
-/** Errors remembered for `status`. */
+/** The maximum number of problems that `status` returns. */
 const problemsMax = 100;
 
 export interface RegistratorParts {
@@ -61,25 +69,25 @@ export interface RegistratorParts {
   readonly random: Random;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** Where a container is reached whose network is not the engine's, as ECS gives tasks. */
+  /** Looks up the address of a container whose network the engine does not manage, such as an ECS awsvpc task. */
   readonly taskAddress?: TaskAddressOf;
-  /** Hears what the engine tells of its containers, as it comes. */
+  /** Called for each engine event as it arrives. */
   readonly onEngineEvent?: (event: EngineEvent) => void;
-  /** The engine answers, for the first time or again. */
+  /** Called when the engine connects or reconnects. */
   readonly onEngineUp?: () => void;
 }
 
 export interface RegistratorStatus {
   readonly engine: LinkStatus;
   readonly backend: LinkStatus;
-  /** Id used in ownership marks; "" until the engine was reached. */
+  /** The engine ID in the ownership metadata. It is "" until the engine has been reached. */
   readonly engineId: string;
-  /** Containers known, running or not. */
+  /** The number of tracked containers, whether running or not. */
   readonly containers: number;
   readonly services: readonly { readonly id: string; readonly name: string; readonly container: string }[];
-  /** What is wrong now: container (or "" for all) and sentence. */
+  /** The current problems, each with its container ("" if it affects all) and a message. */
   readonly problems: readonly { readonly container: string; readonly text: string }[];
-  /** Wall time of the last complete reconciliation, ms; undefined before the first. */
+  /** The wall-clock time of the last full reconciliation, in ms. Undefined before the first one. */
   readonly reconciledMs: number | undefined;
 }
 
@@ -87,27 +95,29 @@ export interface RegistratorStatus {
 export type StopMode = 'leave-services' | 'deregister-all';
 
 export interface Registrator {
-  /** Begins; returns at once. Neither link needs to be up. */
+  /** Starts the loop and returns immediately. The engine and the backend do not have to be reachable yet. */
   start(): void;
-  /** Ends the loop. With `deregister-all` the services of this engine are removed first; what fails is logged. */
+  /** Stops the loop. With `deregister-all`, it also removes the services of this engine and logs any failure. */
   stop(mode: StopMode): Promise<void>;
-  /** Looks at everything soon, as after a change of the advertised address. */
+  /** Schedules a full reconciliation, for example after the advertised address has changed. */
   reconcile(): void;
   /**
-   * Why things are as they are, for one container (id or name) or all of them, running or not.
-   * @throws EngineError when the engine cannot be reached or knows no such container.
+   * Explains the registrations of one container (by ID or name), or of all containers, including stopped ones.
+   * @throws EngineError if the engine is unreachable or the container does not exist.
    */
   explain(containerRef?: string): Promise<Explanation>;
-  /** Names of the containers that have services, or lack them unmeant: what people look for. Asks nobody. */
+  /** Returns the names of containers that have services or were skipped unintentionally. It sends no request. */
   containerNames(): readonly string[];
   status(): RegistratorStatus;
-  /** Rises whenever {@link status} or {@link explain} has something else to tell; begins anew with each process. */
+  /**
+   * Increases whenever the result of {@link status} or {@link explain} changes. It is reset when the process restarts.
+   */
   readonly index: number;
-  /** Resolves when {@link index} is another than the given one, at once when it already is; rejects at `signal`. */
+  /** Resolves as soon as {@link index} differs from the given value. Rejects when `signal` aborts. */
   changed(index: number, signal: AbortSignal): Promise<void>;
 }
 
-/** @throws TemplateError for bad templates: validate the options first. */
+/** @throws TemplateError if a template is invalid. The caller should validate the options first. */
 export function createRegistrator(parts: RegistratorParts): Registrator {
   return new Reconciler(parts);
 }
@@ -121,11 +131,11 @@ interface ContainerRecord {
   timer: Timer | undefined;
   name: string;
   inspect: ContainerInspect | undefined;
-  /** A `die` event that no look has followed yet, with its wall time, ms. */
+  /** A `die` event that has not been processed yet, with its wall-clock time in ms. */
   ended: { readonly exitCode: number; readonly atMs: number } | undefined;
-  /** Facts of the last look at which it ran. */
+  /** The facts from the last inspection in which the container was running. */
   facts: ContainerFacts | undefined;
-  /** The last mapping with all that went into it. */
+  /** The last mapping and its inputs. */
   mapped:
     | {
         readonly facts: ContainerFacts;
@@ -134,17 +144,17 @@ interface ContainerRecord {
         readonly mapping: Mapping;
       }
     | undefined;
-  /** `StartedAt` of the run in which it was healthy. */
+  /** The `StartedAt` of the run in which the container was healthy. */
   healthyRun: string | undefined;
-  /** Service ids it holds a claim on or waits for. */
+  /** The service IDs that the container has claimed or is waiting for. */
   readonly claims: Set<string>;
   owner: string | undefined;
-  /** What was logged last, so that it is logged once. */
+  /** The last logged report, kept to avoid logging it twice. */
   reported: string;
   problems: readonly string[];
-  /** What the last step made of it, for whoever asks why. */
+  /** The result of the last step, which `explain` returns. */
   explanation: ContainerExplanation | undefined;
-  /** Wall time of the event that is being worked on, ms. */
+  /** The wall-clock time of the event that is being processed, in ms. */
   eventMs: number | undefined;
 }
 
@@ -162,9 +172,9 @@ class Reconciler implements Registrator {
   readonly #claims = new Claims();
   readonly #limiter = new Limiter(workersMax);
   readonly #records = new Map<string, ContainerRecord>();
-  /** Network owner → containers in its network. */
+  /** Maps a network owner to the containers that share its network. */
   readonly #dependents = new Map<string, Set<string>>();
-  /** Containers to look at when both links are up again. */
+  /** The containers to inspect when both connections are up again. */
   readonly #pending = new Set<string>();
   readonly #engineIds = new Set<string>();
   readonly #stopping = new AbortController();
@@ -182,7 +192,7 @@ class Reconciler implements Registrator {
     this.#clock = parts.clock;
     this.#logger = parts.logger;
     this.#options = parts.options;
-    // One listener for each request under way; the limiter bounds them.
+    // Each request in progress adds a listener. The limiter bounds their number.
     setMaxListeners(0, this.#stopping.signal);
     this.#feed = new EngineFeed(parts.engine, parts.clock, parts.random);
     this.#backendBackoff = new Backoff(parts.random, retryFirstMs, backendRetryMaxMs);
@@ -252,7 +262,7 @@ class Reconciler implements Registrator {
 
   async explain(containerRef?: string): Promise<Explanation> {
     const settings = this.#settings ?? (await this.#learnEngine());
-    // Without one of the links what we remember may be long past.
+    // The stored explanations may be stale while either connection is down.
     const records = this.#engineLink.isUp && this.#backendLink.isUp ? this.#records : new Map<string, never>();
     return explain(
       this.#reader,
@@ -280,7 +290,7 @@ class Reconciler implements Registrator {
     return this.#changes.after(index, signal);
   }
 
-  // Links
+  // Connections
 
   #backendLost(error: Error): void {
     if (this.#stopping.signal.aborted) return;
@@ -322,12 +332,12 @@ class Reconciler implements Registrator {
     if (action === 'kill') {
       const record = this.#recordOf(ID);
       record.lifecycle.killed(attributes['signal'], record.inspect, this.#clock.monotonicMs());
-      // Without its number the signal may be anything: look what became of the container.
+      // The signal is unknown, so the container is inspected later to see whether it has exited.
       if (attributes['signal'] === undefined) {
         this.#wakeLater(record, killLookMs);
         return;
       }
-      // Nothing to do yet, and a look now would wait for the engine, which is taking the container down.
+      // No action is needed yet, and an inspect request would block while the engine tears down the container.
       if (this.#options.onStop === 'none') return;
     }
     const record = this.#records.get(ID);
@@ -356,7 +366,7 @@ class Reconciler implements Registrator {
       return;
     }
     this.#fullAgain = false;
-    // What is left here is an answer of the engine that makes no sense: no reason for the whole agent to end.
+    // Any remaining error comes from a malformed engine response, which must not crash the agent.
     const confused = (error: Error): void => {
       this.#engineLink.down(error);
       this.#feed.restart(error);
@@ -375,7 +385,7 @@ class Reconciler implements Registrator {
     if (this.#stopping.signal.aborted) return;
     if (listed.status === 'rejected') {
       const error = listed.reason as Error;
-      // The stream may look alive on a connection that is dead: open it anew, and list again then.
+      // The stream may appear open on a dead connection. Reopening it triggers another list.
       this.#engineLink.down(error);
       this.#feed.restart(error);
       return;
@@ -391,7 +401,7 @@ class Reconciler implements Registrator {
     const running = new Set(listed.value.map(({ Id }) => Id));
     this.#adoptClaims(running);
     const { deregister } = this.#options;
-    // Services of containers that are gone: with `never` they are somebody else's to remove.
+    // With `never`, the registrator does not remove the services of containers that no longer exist.
     const owners = this.#writer.view
       .owners(this.#engineIds)
       .filter((id) => deregister.kind !== 'never' || this.#records.has(id));
@@ -411,7 +421,7 @@ class Reconciler implements Registrator {
     this.#parts.metrics.gauge(['registrator', 'containers'], this.#records.size);
   }
 
-  /** A service we hold belongs to its container before anybody else may ask for the ID. */
+  /** Claims the ID of each registered service for its container before another container can request it. */
   #adoptClaims(running: ReadonlySet<string>): void {
     for (const held of this.#writer.view.all()) {
       const owner = ownershipOf(held);
@@ -424,7 +434,10 @@ class Reconciler implements Registrator {
     }
   }
 
-  /** Opt-in: what the reference program left under our host name and no container of ours asks for. */
+  /**
+   * Implements `-cleanup`: removes gliderlabs/registrator services that have this host name and that no container
+   * claims.
+   */
   async #removeLeftovers(): Promise<void> {
     for (const held of this.#writer.view.all()) {
       if (ownershipOf(held) !== undefined || this.#claims.holder(held.id) !== undefined) continue;
@@ -470,10 +483,11 @@ class Reconciler implements Registrator {
     return record;
   }
 
-  /** Look at a container: at once when its worker is idle, once more when it is busy. */
+  /** Schedules a step for a container. If its worker is busy, the step runs after the current one. */
   #poke(id: string, urgent: boolean, event?: EngineEvent): void {
     if (this.#stopping.signal.aborted) return;
-    // Without the engine or a list from the backend nobody knows what is there; the next full reconciliation looks.
+    // The state is unknown while the engine or the backend is down, so the container is left to the next full
+    // reconciliation.
     if (!this.#backendLink.isUp || !this.#engineLink.isUp) {
       this.#pending.add(id);
       return;
@@ -502,7 +516,7 @@ class Reconciler implements Registrator {
 
   #failed(record: ContainerRecord, error: Error): void {
     if (this.#stopping.signal.aborted) return;
-    // The next full reconciliation, when the link is back, looks at every container that is known.
+    // When the connection is restored, a full reconciliation inspects every known container.
     if (error instanceof BackendLost || !this.#engineLink.isUp) return;
     const delayMs = record.backoff.next();
     this.#parts.metrics.count(['registrator', 'error']);
@@ -523,11 +537,13 @@ class Reconciler implements Registrator {
   }
 
   /**
-   * What a look would show after a `die` event, without the look: for about 100 ms after it the engine holds the
-   * container to take its network down and answers nobody, while clients still connect to what is gone. The engine has
-   * the last word all the same: a real look follows. It has the first word, too, where the event does not say enough:
-   * about an earlier run than the one we saw (a replay after a break tells late), and for `on-success`, which keeps
-   * what a restart policy starts again.
+   * Synthesizes an inspect response from a `die` event. For about 100 ms after the event, the engine locks the
+   * container to tear down its network and blocks inspect requests, while clients still connect to the dead service. A
+   * real inspection always follows.
+   *
+   * Returns undefined if the event is not sufficient: it belongs to an earlier run (events are replayed after a
+   * reconnect), or the mode is `on-success`, which keeps the services of a container that a restart policy will
+   * restart.
    */
   #takeEnded(record: ContainerRecord): ContainerInspect | undefined {
     const { ended, inspect } = record;
@@ -550,7 +566,7 @@ class Reconciler implements Registrator {
     };
   }
 
-  /** One look at a container and what follows from it. */
+  /** Inspects a container once and applies the result. */
   async #step(record: ContainerRecord): Promise<void> {
     const settings = this.#settings!;
     const inspect = this.#takeEnded(record) ?? (await this.#reader.inspect(record.id));
@@ -567,7 +583,7 @@ class Reconciler implements Registrator {
       mapping = await this.#map(record, record.facts, settings);
     } else if (verdict.kind === 'kept') {
       const { facts } = record;
-      // Kept as it is, unless there is something to say and we know how the services were made.
+      // The services stay unchanged, unless a note must be added and the facts to rebuild them are available.
       if (verdict.note === undefined) mapping = undefined;
       else if (facts !== undefined) mapping = await this.#map(record, { ...facts, note: verdict.note }, settings);
       else if (this.#areMarked(record)) mapping = undefined;
@@ -586,19 +602,25 @@ class Reconciler implements Registrator {
     this.#forgetWhenDone(record, verdict.kind, nowMs);
   }
 
-  /** Whether services from before our own restart say that something is the matter with their container. */
+  /**
+   * Returns whether all of the container's services already have a container state check from before the registrator
+   * restarted.
+   */
   #areMarked(record: ContainerRecord): boolean {
     const { view } = this.#writer;
     return view.ownedBy(record.id, this.#engineIds).every((id) => view.get(id)!.checks.has(fedCheckId.state(id)));
   }
 
-  /** Equal facts give equal services, so the slow look at everything costs a comparison for what has not changed. */
+  /**
+   * Maps a container, reusing the last mapping if its inputs are equal. A periodic reconciliation then costs only a
+   * comparison per unchanged container.
+   */
   async #map(record: ContainerRecord, facts: ContainerFacts, settings: Settings): Promise<Mapping> {
     const hostAddress = settings.hostAddress();
     const last = record.mapped;
     const comparing = comparingDocuments([last?.facts, last?.hostAddress], [facts, hostAddress]);
     if (last?.settings === settings && (await inTurns(this.#clock, comparing))) {
-      // The newer of two equal documents is the one that others hold, too.
+      // Keep the newer of the two equal documents, because the record references it too.
       record.mapped = { ...last, facts };
       return last.mapping;
     }
@@ -607,10 +629,10 @@ class Reconciler implements Registrator {
     return mapping;
   }
 
-  /** Keeps what was done, for those who ask why. */
+  /** Stores the explanation of the step. */
   #remember(record: ContainerRecord, kind: Verdict['kind'], mapping: Mapping | undefined): void {
     const { explanation: before, problems } = record;
-    // A container that was removed is known by what it was when we saw it last.
+    // A removed container is described by its last known facts.
     const inspect = record.inspect ?? (kind === 'kept' ? record.facts?.inspect : undefined);
     const after = inspect && explainMapping(inspect, kind === 'absent' ? undefined : mapping, problems);
     if (after === undefined) record.explanation = undefined;
@@ -630,7 +652,7 @@ class Reconciler implements Registrator {
   #noteHealth(record: ContainerRecord, inspect: ContainerInspect): void {
     const status = inspect.State?.Health?.Status;
     const run = inspect.State?.StartedAt ?? '';
-    // After our own restart: what is registered was healthy once, or it would not be.
+    // After a registrator restart, a container that is already registered must have been healthy earlier.
     const inherited = status !== 'starting' && this.#writer.view.ownedBy(record.id, this.#engineIds).length > 0;
     if (status === 'healthy' || (record.facts === undefined && inherited)) record.healthyRun = run;
   }
@@ -656,7 +678,7 @@ class Reconciler implements Registrator {
       engines: this.#engineIds,
       importsLeftovers: this.#options.importLeftovers,
     };
-    // The agent in this process may respond within the same turn.
+    // The in-process agent may respond without yielding to the event loop.
     const paced = pacer(this.#clock);
     let failure: Error | undefined;
     let hasConflict = false;
@@ -673,7 +695,7 @@ class Reconciler implements Registrator {
         failure ??= error as Error;
       }
     }
-    // A changed ID: the new service stands before the old one goes.
+    // Old services are removed last, so that after an ID change the new service exists before the old one is removed.
     for (const id of this.#writer.view.ownedBy(record.id, this.#engineIds)) {
       if (wanted.has(id) || awaited.has(id)) continue;
       if (this.#claim(record, id, false) !== undefined) continue;
@@ -696,7 +718,7 @@ class Reconciler implements Registrator {
     return { hasConflict };
   }
 
-  /** Says once what was left out and what was mended. */
+  /** Logs skipped ports and problems once, and again only if they change. */
   #report(record: ContainerRecord, mapping: Mapping, problems: readonly string[]): void {
     const text = JSON.stringify([mapping.skipped, problems]);
     if (text === record.reported) return;
@@ -705,7 +727,7 @@ class Reconciler implements Registrator {
     for (const problem of problems) this.#logger.warn(problem, { container: record.name, image });
     for (const { port, reason, hint, set, meant } of mapping.skipped) {
       const fields = { container: record.name, ...(port === '' ? {} : { port }), hint };
-      // Everyday matters, and what is meant and cannot be changed, are no news.
+      // Unpublished ports, and intentional skips that no setting changes, are logged at debug level.
       const isNews = !reason.startsWith(notPublished) && !(meant && set.length === 0);
       this.#logger[isNews ? 'info' : 'debug'](`not registered: ${reason}`, fields);
     }
@@ -722,7 +744,9 @@ class Reconciler implements Registrator {
     if (owner !== undefined) this.#dependents.set(owner, (this.#dependents.get(owner) ?? new Set()).add(record.id));
   }
 
-  /** Memory follows the containers that are there, not those that ever were. */
+  /**
+   * Drops the record of a stopped container when it is no longer needed, so memory does not grow with past containers.
+   */
   #forgetWhenDone(record: ContainerRecord, kind: 'present' | 'kept' | 'absent', nowMs: number): void {
     const gone = record.inspect === undefined;
     const never = this.#options.deregister.kind === 'never';

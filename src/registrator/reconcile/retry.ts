@@ -1,7 +1,7 @@
-/** Waiting between tries, deadlines for requests, and a bound on how many run at once. */
+/** Provides retry backoff, request timeouts and a concurrency limit. */
 import type { Clock, Random } from '../../interfaces/index.ts';
 
-/** Exponential waiting with jitter: each wait is between half of and the whole current step. */
+/** Exponential backoff with jitter. Each delay is between 50% and 100% of the current step. */
 export class Backoff {
   readonly #random: Random;
   readonly #firstMs: number;
@@ -15,7 +15,7 @@ export class Backoff {
     this.#stepMs = firstMs;
   }
 
-  /** How long to wait before the next try, ms. */
+  /** Returns the delay before the next attempt, in ms. */
   next(): number {
     const step = this.#stepMs;
     this.#stepMs = Math.min(step * 2, this.#maxMs);
@@ -28,8 +28,8 @@ export class Backoff {
 }
 
 /**
- * Runs a request with a deadline; the request is aborted and the promise rejects when the time is over, even if the
- * request does not listen.
+ * Runs a request with a timeout. On timeout, the request is aborted and the promise rejects, even if the request
+ * ignores the signal.
  */
 export function withDeadline<T>(
   clock: Clock,
@@ -69,7 +69,10 @@ export function withDeadline<T>(
   });
 }
 
-/** Lets at most `max` tasks run; events pass before the background's full reconciliation. */
+/**
+ * Runs at most `max` tasks concurrently. Urgent tasks (events) have priority over background tasks (full
+ * reconciliation).
+ */
 export class Limiter {
   readonly #max: number;
   #running = 0;
@@ -80,7 +83,7 @@ export class Limiter {
     this.#max = max;
   }
 
-  /** Runs at once when there is room. */
+  /** Runs the task immediately if a slot is free, and queues it otherwise. */
   async run(urgent: boolean, task: () => Promise<void>): Promise<void> {
     if (this.#running >= this.#max) {
       await new Promise<void>((resolve) => (urgent ? this.#urgent : this.#background).push(resolve));
@@ -91,7 +94,7 @@ export class Limiter {
       await task();
     } finally {
       const next = this.#urgent.shift() ?? this.#background.shift();
-      // The place passes on; otherwise it becomes free.
+      // The slot passes to the next queued task, or is released if the queue is empty.
       if (next === undefined) this.#running--;
       else next();
     }
