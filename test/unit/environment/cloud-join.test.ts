@@ -1,5 +1,5 @@
-// Cloud auto-join against a simulated AWS: where keys and region come from, what is asked, and what is said when it
-// does not work.
+// Tests cloud auto-join against a simulated AWS: the sources of credentials and region, the requests and the error
+// messages.
 import { describe, expect, test } from 'vitest';
 import { signRequest } from '../../../src/environment/aws/sigv4.ts';
 import { parseProviderString } from '../../../src/environment/cloud-join.ts';
@@ -8,10 +8,10 @@ import { recordingLogger } from '../../helpers/logger.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 type Request = Parameters<HttpRequest>[0];
-/** Null is silence. */
+/** Null means that the request never gets a response. */
 type Answer = string | { readonly status: number; readonly body: string } | null;
 
-/** Keys that must never be seen in a log line or an error. */
+/** Secrets that must never appear in a log line or an error. */
 const secrets = ['TOPSECRET', 'SESSION', 'opaque-path'];
 const keys = { AWS_ACCESS_KEY_ID: 'AKID', AWS_SECRET_ACCESS_KEY: 'TOPSECRET' };
 const tags = 'tag_key=role tag_value=server';
@@ -20,7 +20,7 @@ const wallMs = Date.UTC(2026, 10, 21);
 interface World {
   readonly variables?: Readonly<Record<string, string>>;
   readonly files?: Readonly<Record<string, string>>;
-  /** `GET http://…/path` → answer; what is not there refuses the connection. */
+  /** The responses by request, such as `GET http://…/path`. Any other request is refused. */
   readonly answers?: Readonly<Record<string, Answer | ((request: Request) => Answer)>>;
 }
 
@@ -48,7 +48,9 @@ function world({ variables = {}, files = {}, answers = {} }: World) {
       return Promise.resolve({ headers: {}, ...(typeof answer === 'string' ? { status: 200, body: answer } : answer) });
     },
   };
-  /** What the entry stands for, or the error's text; no secret may be in it or in the log. */
+  /**
+   * Returns the resolved addresses or the error message, and asserts that neither they nor the log contain a secret.
+   */
   const resolve = async (entry: string): Promise<readonly string[] | string> => {
     let outcome: readonly string[] | string | undefined;
     void resolveJoinAddresses(entry, ports)
@@ -83,7 +85,7 @@ const imds = 'http://169.254.169.254';
 const roleFolder = `GET ${imds}/latest/meta-data/iam/security-credentials/`;
 const identity = `GET ${imds}/latest/dynamic/instance-identity/document`;
 const roleKeys = '{"Code":"Success","AccessKeyId":"ROLEKEY","SecretAccessKey":"TOPSECRET","Token":"SESSION"}';
-/** An instance with a role that answers version 2 only. */
+/** Simulates a metadata service that requires a version 2 token. */
 const withToken =
   (body: string) =>
   ({ headers }: Request): Answer =>
@@ -95,7 +97,7 @@ const onInstance = {
   [identity]: withToken('{"region":"eu-west-1"}'),
 };
 
-test('an address or a name stands for itself', async () => {
+test('a plain address or name is returned unchanged', async () => {
   const { resolve, requests } = world({});
   expect(await resolve('consul.example.com:8301')).toEqual(['consul.example.com:8301']);
   expect(requests).toEqual([]);
@@ -118,7 +120,7 @@ describe('the join string', () => {
     ['provider=aws tag_value="a', 'not key=value at character 13'],
     ['provider=aws tag_value="a"b', 'not key=value at character 13'],
     ['provider=aws tag_key=a tag_key=b', 'tag_key= is there twice'],
-  ])('%s is refused', (entry, reason) => {
+  ])('%s is rejected', (entry, reason) => {
     expect(() => parseProviderString(entry)).toThrow(reason);
   });
 
@@ -133,14 +135,14 @@ describe('the join string', () => {
     [`provider=aws ${tags} service=eks`, /^discover-aws: service=eks is not known; use ec2 or ecs/],
     [`provider=aws ${tags} access_key_id=AKID region=eu-west-1`, /belong together; give both or neither/],
     [`provider=aws ${tags} region=eu.example.com/`, /"eu.example.com\/" is not the name of an AWS region/],
-  ])('%s asks nobody', async (entry, reason) => {
+  ])('%s fails without sending a request', async (entry, reason) => {
     const { resolve, requests } = world({ variables: keys });
     expect(await resolve(entry)).toMatch(reason);
     expect(requests).toEqual([]);
   });
 });
 
-describe('instances', () => {
+describe('EC2 discovery', () => {
   test.each([
     ['', ['10.0.1.11', '10.0.1.12']],
     ['addr_type=private_v4', ['10.0.1.11', '10.0.1.12']],
@@ -152,13 +154,13 @@ describe('instances', () => {
     expect(lines.filter((line) => line.startsWith('WARN'))).toEqual([]);
   });
 
-  test('another addr_type is taken for the default, with a warning', async () => {
+  test('an unknown addr_type falls back to the default with a warning', async () => {
     const { resolve, lines } = world({ variables: inEurope, answers: { [ec2]: both } });
     expect(await resolve(`provider=aws ${tags} addr_type=private`)).toEqual(['10.0.1.11', '10.0.1.12']);
     expect(lines).toContain('WARN addr_type=private is not one of private_v4, public_v4, public_v6; using private_v4');
   });
 
-  test('are asked for by tag and state, in a request that is signed', async () => {
+  test('the request is signed and filters by tag and state', async () => {
     const { resolve, requests } = world({ variables: inEurope, answers: { [ec2]: both } });
     await resolve('provider=aws tag_key="my role" tag_value=a&b');
     const [{ method, url, headers, body }] = requests as [Required<Request>];
@@ -180,7 +182,7 @@ describe('instances', () => {
     expect(again).toMatchObject(signed);
   });
 
-  test('come page by page, each address once', async () => {
+  test('all pages are read, and duplicate addresses are removed', async () => {
     const page = ({ body = '' }: Request): string => {
       const token = new URLSearchParams(body).get('NextToken');
       const item = (last: number): string => instance(`<privateIpAddress>10.0.0.${last}</privateIpAddress>`);
@@ -193,12 +195,12 @@ describe('instances', () => {
     expect(requests).toHaveLength(2);
   });
 
-  test('none with the tag is no error', async () => {
+  test('no matching instance is not an error', async () => {
     const { resolve } = world({ variables: inEurope, answers: { [ec2]: instances([]) } });
     expect(await resolve(`provider=aws ${tags}`)).toEqual([]);
   });
 
-  test('pages without end have one', async () => {
+  test('endless pagination stops at the page limit', async () => {
     const { resolve, requests } = world({ variables: inEurope, answers: { [ec2]: instances([], 'again') } });
     expect(await resolve(`provider=aws ${tags}`)).toMatch(/on more than 10000 instances/);
     expect(requests).toHaveLength(100);
@@ -207,7 +209,7 @@ describe('instances', () => {
   test.each([
     ['<a/>', /answered <a> instead of <DescribeInstancesResponse>/],
     ['<html><p>Welcome to the <b>hotel</p>', /not the XML we read/],
-  ])('an answer that is none: %s', async (body, reason) => {
+  ])('an invalid response is rejected: %s', async (body, reason) => {
     const { resolve } = world({ variables: inEurope, answers: { [ec2]: body } });
     expect(await resolve(`provider=aws ${tags}`)).toMatch(reason);
   });
@@ -217,13 +219,13 @@ describe('instances', () => {
     ['AuthFailure', 401, /\(the keys are wrong or expired, or the clock of this host is\)/],
     ['RequestExpired', 400, /\(check the secret key and the clock/],
     ['Unavailable', 503, /503 Unavailable: no\.$/],
-  ])('%s is said with what to do', async (code, status, reason) => {
+  ])('%s is reported with any applicable advice', async (code, status, reason) => {
     const body = `<Response><Errors><Error><Code>${code}</Code><Message>no.</Message></Error></Errors></Response>`;
     const { resolve } = world({ variables: inEurope, answers: { [ec2]: { status, body } } });
     expect(await resolve(`provider=aws ${tags}`)).toMatch(reason);
   });
 
-  test('a network without a way out is said so', async () => {
+  test('an unreachable endpoint is reported', async () => {
     const refused = await world({ variables: inEurope }).resolve(`provider=aws ${tags}`);
     expect(refused).toMatch(/ec2\.eu-west-1\.amazonaws\.com cannot be reached: .*VPC endpoint for ec2/);
     const silent = world({ variables: inEurope, answers: { [ec2]: null } });
@@ -250,14 +252,14 @@ describe('instances', () => {
   });
 });
 
-/** `AKID/20261121/eu-west-1` of the signed request. */
+/** Returns the key, date and region of the last request's signature, such as `AKID/20261121/eu-west-1`. */
 const signedBy = (requests: readonly Request[]): string =>
   /Credential=(\S+)\/ec2\//.exec(requests.at(-1)!.headers['Authorization'] ?? '')?.[1] ?? '';
 
-describe('keys come from', () => {
+describe('credentials come from', () => {
   const entry = `provider=aws ${tags}`;
 
-  test('the join string before anything else', async () => {
+  test('the join string, which has the highest priority', async () => {
     const { resolve, requests } = world({ variables: inEurope, answers: { [ec2]: both } });
     await resolve(`${entry} access_key_id=GIVEN secret_access_key=TOPSECRET`);
     expect(signedBy(requests)).toBe('GIVEN/20261121/eu-west-1');
@@ -312,7 +314,7 @@ describe('keys come from', () => {
   };
   const sts = 'POST https://sts.eu-west-1.amazonaws.com/';
 
-  test('a role, for a token that the cluster keeps in a file', async () => {
+  test('a web identity token file', async () => {
     const given = `<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><AssumeRoleWithWebIdentityResult>
       <Credentials><SessionToken>SESSION</SessionToken><SecretAccessKey>TOPSECRET</SecretAccessKey><Expiration>2026-11-21T13:00:00Z</Expiration><AccessKeyId>ROLEKEY</AccessKeyId></Credentials>
       </AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`;
@@ -331,7 +333,7 @@ describe('keys come from', () => {
     expect(requests[0]!.headers).not.toHaveProperty('Authorization');
   });
 
-  test('no other place when that role is refused, or its token is not there', async () => {
+  test('no other source if the web identity is rejected or its token is missing', async () => {
     const refusal =
       '<ErrorResponse><Error><Type>Sender</Type><Code>AccessDenied</Code><Message>Not authorized</Message></Error></ErrorResponse>';
     const answers = { ...onInstance, [sts]: { status: 403, body: refusal }, [ec2]: both };
@@ -342,7 +344,7 @@ describe('keys come from', () => {
     expect(await world({ variables: webIdentity, answers }).resolve(entry)).toMatch(/\/var\/run\/token is missing/);
   });
 
-  test('the role of the ECS task, with the token of a file or a variable', async () => {
+  test('the ECS task role, with an authorization token from a file or a variable', async () => {
     const variables = {
       AWS_REGION: 'eu-west-1',
       AWS_CONTAINER_CREDENTIALS_FULL_URI: 'http://169.254.170.23/v1',
@@ -361,13 +363,13 @@ describe('keys come from', () => {
     expect(two.requests[0]!.headers['Authorization']).toBe('SESSION-2');
   });
 
-  test('the role of the instance, and so does the region', async () => {
+  test('the instance role, and the region comes from the instance too', async () => {
     const { resolve, requests } = world({ answers: { ...onInstance, [ec2]: both } });
     expect(await resolve(entry)).toEqual(['10.0.1.11', '10.0.1.12']);
     expect(signedBy(requests)).toBe('ROLEKEY/20261121/eu-west-1');
   });
 
-  test('the role of the instance by version 1 where no token is given out', async () => {
+  test('the instance role through metadata version 1 if no token is available', async () => {
     const answers = { [roleFolder]: 'harbour\nother', [`${roleFolder}harbour`]: roleKeys, [ec2]: both };
     const { resolve } = world({ variables: { AWS_DEFAULT_REGION: 'eu-west-1' }, answers });
     expect(await resolve(entry)).toHaveLength(2);
@@ -388,16 +390,16 @@ describe('the region comes from', () => {
   });
 });
 
-describe('what to set is said', () => {
+describe('errors explain what to set', () => {
   const entry = `provider=aws ${tags}`;
   test.each<[string, World, RegExp]>([
     [
-      'without region',
+      'when the region is unknown',
       { variables: keys },
       /^discover-aws: the AWS region is not known: add region=… to the join string or set AWS_REGION .*ECONNREFUSED/,
     ],
     [
-      'when no token arrives and the instance wants one',
+      'when the token request times out and the instance requires a token',
       {
         variables: { AWS_REGION: 'eu-west-1' },
         answers: { [`PUT ${imds}/latest/api/token`]: null, [roleFolder]: { status: 401, body: '' } },
@@ -405,7 +407,7 @@ describe('what to set is said', () => {
       /no answer within 1000 ms, and the instance requires a token .*hop limit is 1: .*--http-put-response-hop-limit 2, or start the container with --network host/,
     ],
     [
-      'when the region cannot be asked for the same reason',
+      'when the region lookup fails because the token request times out',
       {
         variables: keys,
         answers: { [`PUT ${imds}/latest/api/token`]: null, [identity]: { status: 401, body: '' } },
@@ -418,7 +420,7 @@ describe('what to set is said', () => {
       /no AWS credentials: .*the instance has no role; give it an instance profile/,
     ],
     [
-      'when the role has failed',
+      'when the role provides no credentials',
       {
         variables: { AWS_REGION: 'eu-west-1' },
         answers: { ...onInstance, [`${roleFolder}harbour`]: '{"Code":"AssumeRoleUnauthorizedAccess"}' },
@@ -442,7 +444,7 @@ describe('what to set is said', () => {
       /set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY/,
     ],
     [
-      'when the task has no role; the rights of the instance are not taken instead',
+      'when the task has no role, without falling back to the instance role',
       {
         variables: { AWS_REGION: 'eu-west-1', AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: '/v2/opaque-path' },
         answers: { ...onInstance, 'GET http://169.254.170.2/v2/opaque-path': { status: 404, body: '' }, [ec2]: both },
@@ -450,7 +452,7 @@ describe('what to set is said', () => {
       /credentials of the ECS task \(169\.254\.170\.2\) cannot be had: answered 404; check taskRoleArn .*ECS_ENABLE_TASK_IAM_ROLE_NETWORK_HOST/,
     ],
     [
-      'when keys would be sent in clear',
+      'when credentials would be sent in clear text',
       {
         variables: {
           AWS_REGION: 'eu-west-1',
@@ -460,7 +462,7 @@ describe('what to set is said', () => {
       /must be https, loopback, or an address of ECS or EKS/,
     ],
     [
-      'when the address of the keys is none',
+      'when the credentials URL is invalid',
       { variables: { AWS_REGION: 'eu-west-1', AWS_CONTAINER_CREDENTIALS_FULL_URI: 'opaque-path' } },
       /credentials of the ECS task \(not a URL\) cannot be had/,
     ],
@@ -468,7 +470,7 @@ describe('what to set is said', () => {
     expect(await world(given).resolve(entry)).toMatch(reason);
   });
 
-  test('a lookup ends in half a minute whatever hangs', async () => {
+  test('a lookup that hangs times out within 30 seconds', async () => {
     const answers = {
       ...onInstance,
       [ec2]: ({ body = '' }: Request): Answer => (body.includes('NextToken') ? null : instances([], 'more')),
@@ -476,7 +478,7 @@ describe('what to set is said', () => {
     expect(await world({ answers }).resolve(entry)).toMatch(/no answer within/);
   });
 
-  test('a lookup ends when the agent does', async () => {
+  test('a lookup is aborted when the agent stops', async () => {
     const { ports, clock } = world({ variables: inEurope, answers: { [ec2]: null } });
     const stop = new AbortController();
     const lookup = expect(resolveJoinAddresses(entry, ports, stop.signal)).rejects.toThrow('stopping');
@@ -487,7 +489,7 @@ describe('what to set is said', () => {
   });
 });
 
-describe('tasks of ECS', () => {
+describe('ECS discovery', () => {
   const ecs = 'POST https://ecs.eu-west-1.amazonaws.com/';
   const task = (role: string, address?: string) => ({
     tags: [{ key: 'role', value: role }],
@@ -505,7 +507,7 @@ describe('tasks of ECS', () => {
           ],
   });
 
-  /** Cluster `a` has tasks of two pages of ids, `b` has one that does not match. */
+  /** Simulates the ECS API. Cluster `a` has two pages of task IDs, and cluster `b` has no tasks. */
   function api(tasks: readonly object[]) {
     const asked: string[] = [];
     const answer = ({ headers, body = '' }: Request): string => {
@@ -525,26 +527,26 @@ describe('tasks of ECS', () => {
     return { asked, answer };
   }
 
-  test('of all clusters, by tag', async () => {
+  test('finds tasks by tag in all clusters', async () => {
     const { asked, answer } = api([task('server', '10.0.2.1'), task('web', '10.0.2.2'), task('server', '10.0.2.3')]);
     const { resolve } = world({ variables: inEurope, answers: { [ecs]: answer } });
     expect(await resolve(`provider=aws service=ecs ${tags}`)).toEqual(['10.0.2.1', '10.0.2.3']);
     expect(asked).toEqual(['ListClusters ', 'ListTasks a', 'ListTasks a+', 'DescribeTasks a', 'ListTasks b']);
   });
 
-  test('of one cluster and family', async () => {
+  test('can be limited to one cluster and family', async () => {
     const { asked, answer } = api([task('server', '10.0.2.1')]);
     const { resolve } = world({ variables: inEurope, answers: { [ecs]: answer } });
     expect(await resolve(`provider=aws service=ecs ecs_cluster=a ecs_family=f ${tags}`)).toEqual(['10.0.2.1']);
     expect(asked).toEqual(['ListTasks af', 'ListTasks af+', 'DescribeTasks a']);
   });
 
-  test('without an interface of their own are found by their instances', async () => {
+  test('suggests EC2 discovery for tasks without their own interface', async () => {
     const { resolve } = world({ variables: inEurope, answers: { [ecs]: api([task('server')]).answer } });
     expect(await resolve(`provider=aws service=ecs ${tags}`)).toMatch(/tag their instances and use service=ec2/);
   });
 
-  test('a refusal is said with what to allow', async () => {
+  test('lists the required permissions if access is denied', async () => {
     const body = '{"__type":"com.amazon#AccessDeniedException","Message":"no."}';
     const { resolve } = world({ variables: inEurope, answers: { [ecs]: { status: 400, body } } });
     expect(await resolve(`provider=aws service=ecs ${tags}`)).toMatch(

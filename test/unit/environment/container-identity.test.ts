@@ -1,4 +1,4 @@
-// How a process finds out in which container it runs: cgroup and mount files of each engine and version.
+// Tests how a process identifies its container from the cgroup and mount files of each engine and version.
 import { describe, expect, test } from 'vitest';
 import { containerIdFromCgroup, containerIdFromMountinfo } from '../../../src/environment/container-identity.ts';
 import { type ContainerFiles, identifyContainer } from '../../../src/environment/index.ts';
@@ -6,42 +6,42 @@ import { type ContainerFiles, identifyContainer } from '../../../src/environment
 const id = '0123456789abcdef'.repeat(4);
 const other = 'fedcba9876543210'.repeat(4);
 
-describe('the cgroup path', () => {
+describe('the container ID in the cgroup path', () => {
   test.each([
     ['docker, v1', `12:pids:/docker/${id}\n11:memory:/docker/${id}\n`],
     ['docker with systemd', `0::/system.slice/docker-${id}.scope`],
     ['a cgroup parent', `1:name=systemd:/my/parent/${id}`],
     ['ECS', `5:cpu:/ecs/8f1d2c3b-aaaa-bbbb-cccc-0123456789ab/${id}`],
-    ['ECS, task id of 64 digits before it', `5:cpu:/ecs/${other}/${id}`],
+    ['ECS with a 64-digit task ID before the container ID', `5:cpu:/ecs/${other}/${id}`],
     ['Kubernetes', `3:cpu:/kubepods/burstable/pod1b2c3d4e-0000-0000-0000-000000000000/${id}`],
     ['containerd', `0::/kubepods.slice/cri-containerd-${id}.scope`],
     ['Podman', `0::/machine.slice/libpod-${id}.scope`],
     ['CRI-O', `0::/kubepods/crio-${id}.scope`],
-    ['only a later line has it', `13:misc:/\n12:pids:/docker/${id}`],
+    ['an ID only in a later line', `13:misc:/\n12:pids:/docker/${id}`],
   ])('%s', (_title, text) => expect(containerIdFromCgroup(text)).toBe(id));
 
   test.each([
     ['a private namespace', '0::/\n'],
     ['a host', '0::/user.slice/user-1000.slice/session-2.scope'],
-    ['nothing', ''],
-  ])('%s has none', (_title, text) => expect(containerIdFromCgroup(text)).toBeUndefined());
+    ['an empty file', ''],
+  ])('%s has no container ID', (_title, text) => expect(containerIdFromCgroup(text)).toBeUndefined());
 });
 
 const mount = (source: string, target: string) => `680 660 254:1 ${source} ${target} rw,relatime - ext4 /dev/vda1 rw\n`;
 
-describe('the mount table', () => {
+describe('the container ID in the mount table', () => {
   test.each([
     ['Docker', mount(`/var/lib/docker/containers/${id}/hostname`, '/etc/hostname')],
     ['Docker with another data root', mount(`/data/d/containers/${id}/hosts`, '/etc/hosts')],
     ['Podman', mount(`/containers/storage/overlay-containers/${id}/userdata/resolv.conf`, '/etc/resolv.conf')],
   ])('%s', (_title, text) => expect(containerIdFromMountinfo(text)).toBe(id));
 
-  test('of other targets does not count', () => {
+  test('mounts on other targets are ignored', () => {
     expect(containerIdFromMountinfo(mount(`/var/lib/docker/containers/${id}/x`, '/data'))).toBeUndefined();
   });
 });
 
-describe('the verdict', () => {
+describe('identifyContainer', () => {
   const nothing: ContainerFiles = {
     dockerenvExists: false,
     containerenvExists: false,
@@ -80,7 +80,7 @@ describe('the verdict', () => {
     expect(evidence[0]).toContain(expected);
   });
 
-  test('candidates come in the order of trust, each id once', () => {
+  test('candidates are unique and in priority order', () => {
     const { candidates } = identify(
       {
         dockerenvExists: true,

@@ -42,7 +42,7 @@ function ports(files: Readonly<Record<string, string>>, docker: DockerEngine | n
   };
 }
 
-/** An engine whose every answer is this error. */
+/** Returns an engine that fails every request with this error. */
 function failing(message: string): DockerEngine {
   const fail = () => Promise.reject(new EngineError(message, undefined));
   return {
@@ -74,8 +74,8 @@ const bridgeEngine: DockerEngine = {
 };
 const inContainer = { ...hostFiles, '/.dockerenv': '', '/proc/self/cgroup': `0::/docker/${'a'.repeat(64)}` };
 
-describe('the page', () => {
-  test('of a host in order', async () => {
+describe('the doctor report', () => {
+  test('describes a host without problems', async () => {
     const report = await collectDoctorReport(ports(hostFiles), doctorSettings);
     expect(formatDoctor(report, { color: false, format: 'table' })).toBe(`Where it runs
   Portolan        0.1.0
@@ -110,7 +110,7 @@ Nothing to mend.
 `);
   });
 
-  test('of a bridge container shows the ports and what to mend', async () => {
+  test('shows the ports and the fixes for a bridge container', async () => {
     const report = await collectDoctorReport(ports(inContainer, bridgeEngine), doctorSettings);
     const text = formatDoctor(report, { color: false, format: 'table' });
     expect(text).toContain('  Container       yes: agent (aaaaaaaaaaaa, portolan:0.1); /.dockerenv exists');
@@ -121,26 +121,26 @@ Nothing to mend.
     );
   });
 
-  test('as JSON is the report itself', async () => {
+  test('is serialized unchanged as JSON', async () => {
     const report = await collectDoctorReport(ports(inContainer, bridgeEngine), doctorSettings);
     const text = formatDoctor(report, { color: true, format: 'json' });
     expect(JSON.parse(text)).toEqual(JSON.parse(JSON.stringify(report)));
     expect(text.endsWith('}\n')).toBe(true);
   });
 
-  test('has colours only when asked', async () => {
+  test('has colours only if they are requested', async () => {
     const report = await collectDoctorReport(ports(inContainer, bridgeEngine), doctorSettings);
     expect(formatDoctor(report, { color: true, format: 'table' })).toContain('\u001b[');
     expect(formatDoctor(report, { color: false, format: 'table' })).not.toContain('\u001b[');
   });
 });
 
-describe('what the doctor finds to mend', () => {
+describe('doctor warnings', () => {
   test.each<[string, Readonly<Record<string, string>>, DockerEngine | null, RegExp]>([
     ['a failing engine', hostFiles, failing('socket hang up'), /unix:\/\/\/var\/run\/docker.sock: socket hang up/],
     ['the stub resolver', { ...hostFiles, '/etc/resolv.conf': 'nameserver 127.0.0.53' }, null, /Domains=~consul/],
     [
-      'few descriptors',
+      'a low file descriptor limit',
       { ...hostFiles, '/proc/self/limits': 'Max open files  1024  4096  files' },
       null,
       /LimitNOFILE/,
@@ -150,7 +150,7 @@ describe('what the doctor finds to mend', () => {
     expect(warnings.map((warning) => warning.fix).join('\n')).toMatch(fix);
   });
 
-  test('an engine error that names its endpoint is not given it twice', async () => {
+  test('the endpoint is not repeated if the engine error already contains it', async () => {
     const docker = failing('no Docker engine at unix:///var/run/docker.sock: there is no such socket');
     const { warnings } = await collectDoctorReport(ports(inContainer, docker), doctorSettings);
     expect(warnings).toContainEqual({
@@ -186,13 +186,13 @@ describe('an agent in a container', () => {
       pool: { agent: 'http://127.0.0.1:8500', members },
     });
 
-  test('is told where published ports are reached, and how that was found', async () => {
+  test('gets the address of published ports and its source in the report', async () => {
     const text = formatDoctor(await look(['127.0.0.1']), { color: false, format: 'table' });
     expect(text).toContain('\nAddress of published ports: 10.2.3.1 (for this host and its containers)\n');
     expect(text).toMatch(/-> gateway of network shop_default +10\.2\.3\.1 +chosen/);
   });
 
-  test('has nothing to mend on one box, and the setting to mend it with when other hosts are in the pool', async () => {
+  test('gets no warning on a single host, and a fix if the pool has other hosts', async () => {
     expect((await look(['10.2.3.4', '10.2.3.7'])).warnings).toEqual([]);
     const [first] = (await look(['10.2.3.4', '10.9.9.9'])).warnings;
     expect(first!.text).toContain('published ports are registered at 10.2.3.1');
@@ -200,7 +200,7 @@ describe('an agent in a container', () => {
   });
 });
 
-describe('a loaded engine', () => {
+describe('a busy engine', () => {
   async function lookAt(answerMs: number) {
     const clock = new VirtualClock({ drain: () => new Promise((resolve) => setImmediate(resolve)) });
     const slow: DockerEngine = {
@@ -216,13 +216,13 @@ describe('a loaded engine', () => {
     return report!;
   }
 
-  test('is used when it answers after seconds', async () => {
+  test('is used if it responds after several seconds', async () => {
     const { facts, warnings } = await lookAt(5_000);
     expect(facts.docker).toMatchObject({ state: 'found' });
     expect(warnings).toEqual([]);
   });
 
-  test('that does not answer at all is called slow, not unusable', async () => {
+  test('is reported as slow, not as unusable, if it never responds', async () => {
     const { warnings } = await lookAt(600_000);
     expect(warnings).toEqual([
       {

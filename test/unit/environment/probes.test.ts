@@ -1,5 +1,5 @@
-// What is asked, when, and how long it may take. No packet leaves this machine: HTTP goes to a function, or to a
-// metadata service of our own on loopback.
+// Tests which sources are probed, when, and with which timeouts. No packet leaves this machine, because HTTP requests
+// go to a mock function or to a mock metadata service on loopback.
 import { once } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -79,7 +79,7 @@ function engine(containers: Readonly<Record<string, Partial<ContainerInspect>>>,
 }
 
 describe('a source that cannot change the outcome', () => {
-  test('is not asked outside containers, even on EC2 with a Docker socket', async () => {
+  test('is not queried outside containers, even on EC2 with a Docker socket', async () => {
     const log: string[] = [];
     const { clock, asked, ports } = world({ files: onEc2, docker: engine({}, log), http: silence });
     const facts = await collectFacts(ports, options);
@@ -91,13 +91,13 @@ describe('a source that cannot change the outcome', () => {
     });
   });
 
-  test('is not asked when the address is configured', async () => {
+  test('is not queried if the address is configured', async () => {
     const { clock, asked, ports } = world({ files: { ...inDocker, ...onEc2 }, http: silence });
     await collectFacts(ports, { ...options, decided: true });
     expect([asked, clock.monotonicMs()]).toEqual([[], 0]);
   });
 
-  test('is given up when Docker says host network: start does not wait for a silent cloud', async () => {
+  test('is aborted if Docker reports the host network, so startup does not wait for cloud metadata', async () => {
     const docker = engine({ [id]: { HostConfig: { NetworkMode: 'host' } } });
     const { clock, ports } = world({ files: { ...inDocker, ...onEc2 }, http: silence, docker });
     const facts = await collectFacts(ports, options);
@@ -107,7 +107,7 @@ describe('a source that cannot change the outcome', () => {
     expect(facts.cloud).toMatchObject({ state: 'skipped' });
   });
 
-  test('is given up when the gossip port is not published', async () => {
+  test('is aborted if the gossip port is not published', async () => {
     const docker = engine({
       [id]: { HostConfig: { NetworkMode: 'project_default' }, NetworkSettings: { Ports: { '8301/tcp': null } } },
     });
@@ -116,21 +116,21 @@ describe('a source that cannot change the outcome', () => {
     expect(clock.monotonicMs()).toBe(0);
   });
 
-  test('the clouds are not asked where nothing looks like one', async () => {
+  test('cloud metadata is not queried without a hint of a cloud provider', async () => {
     const { asked, ports } = world({ files: { ...inDocker, '/sys/class/dmi/id/sys_vendor': 'LENOVO' }, http: silence });
     expect((await collectFacts(ports, options)).cloud).toMatchObject({ state: 'skipped' });
     expect(asked).toEqual([]);
   });
 
-  test('the clouds are never asked when that is switched off', async () => {
+  test('cloud metadata is never queried if it is disabled', async () => {
     const { asked, ports } = world({ files: { ...inDocker, ...onEc2 }, http: silence });
     expect((await collectFacts(ports, { ...options, metadata: 'never' })).cloud).toMatchObject({ state: 'skipped' });
     expect(asked).toEqual([]);
   });
 });
 
-describe('the time limit', () => {
-  test('holds when nobody ever answers', async () => {
+describe('the total timeout', () => {
+  test('applies if no source responds', async () => {
     const stuck: DockerEngine = { ...engine({}), version: () => new Promise(() => {}) };
     const { clock, ports } = world({
       files: { ...inDocker, ...onEc2, '/file': '{"MetadataFileStatus":"INITIAL"}' },
@@ -150,14 +150,14 @@ describe('the time limit', () => {
   });
 });
 
-describe('the own container', () => {
+describe("the agent's container", () => {
   const inspectNames = async (files: Record<string, string>, docker: DockerEngine) => {
     const { ports } = world({ files: { '/.dockerenv': '', ...files }, docker });
     const facts = await collectFacts(ports, options);
     return facts.docker.state === 'found' ? facts.docker.value.container : facts.docker;
   };
 
-  test('is the first candidate the engine knows', async () => {
+  test('is the first candidate that the engine recognizes', async () => {
     const log: string[] = [];
     const docker = engine({ aaaaaaaaaaaa: { Name: '/web', HostConfig: { NetworkMode: 'bridge' } } }, log);
     const container = await inspectNames(
@@ -168,7 +168,7 @@ describe('the own container', () => {
     expect(container).toMatchObject({ name: 'web', networkMode: 'bridge' });
   });
 
-  test('in container: mode is replaced by the owner of the network', async () => {
+  test('is replaced by the network owner in container: mode', async () => {
     const docker = engine({
       [id]: { HostConfig: { NetworkMode: `container:${ownerId}` } },
       [ownerId]: {
@@ -196,7 +196,7 @@ describe('the own container', () => {
     });
   });
 
-  test('that exposes ports of which none is in effect is on a network that ignores publishing', async () => {
+  test('ignores publishing if it exposes ports and none is in effect', async () => {
     const inspect = (Ports: Record<string, null>) =>
       engine({
         [id]: {
@@ -209,11 +209,11 @@ describe('the own container', () => {
     expect(await inspectNames(inDocker, inspect({ '8301/tcp': null }))).toMatchObject({ publishIgnored: false });
   });
 
-  test('nobody knows leaves the engine found and the container open', async () => {
+  test('is null if the engine recognizes no candidate', async () => {
     expect(await inspectNames(inDocker, engine({}))).toBeNull();
   });
 
-  test('an engine that fails is an absent finding with its reason', async () => {
+  test('an engine error becomes an absent finding with the reason', async () => {
     const docker: DockerEngine = {
       ...engine({}),
       version: () => Promise.reject(new EngineError('connect EACCES /var/run/docker.sock', undefined)),
@@ -226,7 +226,7 @@ describe('the own container', () => {
 });
 
 describe('ECS', () => {
-  test('the file is waited for until it is READY', async () => {
+  test('the metadata file is polled until it is READY', async () => {
     const files: Record<string, string> = { ...inDocker, '/file': '{"MetadataFileStatus":"INITIAL"}' };
     const { clock, ports } = world({ files, variables: { ECS_CONTAINER_METADATA_FILE: '/file' } });
     let facts: Awaited<ReturnType<typeof collectFacts>> | undefined;
@@ -274,7 +274,7 @@ describe('ECS', () => {
   test.each([
     ['ECS_CONTAINER_METADATA_URI_V4', '/v4/x/task'],
     ['ECS_CONTAINER_METADATA_URI', '/v3/x/task'],
-  ])('the endpoint of %s is asked', async (name, path) => {
+  ])('the endpoint in %s is queried', async (name, path) => {
     const body = JSON.stringify({
       Cluster: 'prod',
       Containers: [{ Networks: [{ NetworkMode: 'awsvpc', IPv4Addresses: ['10.4.4.4'] }] }],
@@ -294,7 +294,7 @@ describe('a metadata service on loopback', () => {
   const servers: ReturnType<typeof createServer>[] = [];
   afterEach(() => servers.splice(0).forEach((server) => void server.close()));
 
-  /** Answers null: never. */
+  /** Null means that the server never responds. */
   type Answer = { status: number; body: string; headers?: Record<string, string> } | null;
   async function serve(answer: (request: IncomingMessage) => Answer): Promise<HttpRequest> {
     const server = createServer((request, response) => {
@@ -308,7 +308,7 @@ describe('a metadata service on loopback', () => {
     return (request) =>
       requestOverHttp({ ...request, url: request.url.replace('169.254.169.254', `127.0.0.1:${port}`) });
   }
-  /** Lets virtual time pass only while nothing else happens. */
+  /** Starts collecting facts on a machine from the given vendor. The test advances the virtual clock. */
   async function collectOn(vendor: string, http: HttpRequest) {
     const { clock, asked, ports } = world({ files: { ...inDocker, '/sys/class/dmi/id/sys_vendor': vendor }, http });
     let facts: Awaited<ReturnType<typeof collectFacts>> | undefined;
@@ -316,7 +316,7 @@ describe('a metadata service on loopback', () => {
     return { clock, asked, done, facts: () => facts };
   }
 
-  test('EC2 version 2: token, then address', async () => {
+  test('EC2 version 2 requests a token and then the address', async () => {
     const http = await serve(({ method, headers }) => {
       if (method === 'PUT') {
         return headers['x-aws-ec2-metadata-token-ttl-seconds'] === '21600'
@@ -335,7 +335,7 @@ describe('a metadata service on loopback', () => {
     expect(asked).toEqual(['PUT /latest/api/token', 'GET /latest/meta-data/local-ipv4']);
   });
 
-  test('EC2 version 1, where there are no tokens', async () => {
+  test('EC2 version 1 is used if tokens are not supported', async () => {
     const http = await serve(({ method }) =>
       method === 'PUT' ? { status: 405, body: '' } : { status: 200, body: '10.6.6.6' },
     );
@@ -343,7 +343,7 @@ describe('a metadata service on loopback', () => {
     expect((await done).cloud).toMatchObject({ value: { via: 'EC2 instance metadata v1' } });
   });
 
-  test('hop limit 1: the token never comes, version 1 answers', async () => {
+  test('with a hop limit of 1, the token request times out and version 1 is used', async () => {
     const http = await serve(({ method }) => (method === 'PUT' ? null : { status: 200, body: '10.6.6.6' }));
     const { clock, done, facts } = await collectOn('Amazon EC2', http);
     await clock.advance(699);
@@ -355,7 +355,7 @@ describe('a metadata service on loopback', () => {
     });
   });
 
-  test('hop limit 1 with tokens required: absent, with the reason', async () => {
+  test('with a hop limit of 1 and required tokens, the finding is absent and has the reason', async () => {
     const http = await serve(({ method }) => (method === 'PUT' ? null : { status: 401, body: '' }));
     const { clock, done } = await collectOn('Amazon EC2', http);
     await clock.advance(700);
@@ -365,7 +365,7 @@ describe('a metadata service on loopback', () => {
     });
   });
 
-  test('a refused connection is not a hop limit', async () => {
+  test('a refused connection is not reported as a hop limit problem', async () => {
     const http = await serve(() => null);
     const server = servers.pop()!;
     await new Promise((resolve) => server.close(resolve));
@@ -376,7 +376,7 @@ describe('a metadata service on loopback', () => {
     });
   });
 
-  test('GCE must sign its answer', async () => {
+  test('a GCE response must have the Metadata-Flavor header', async () => {
     const signed = await serve(({ headers }) =>
       headers['metadata-flavor'] === 'Google'
         ? { status: 200, body: '10.8.8.8', headers: { 'Metadata-Flavor': 'Google' } }
@@ -389,7 +389,7 @@ describe('a metadata service on loopback', () => {
     expect((await (await collectOn('Google', unsigned)).done).cloud).toMatchObject({ state: 'absent' });
   });
 
-  test('Azure wants its header', async () => {
+  test('an Azure request has the Metadata header', async () => {
     const http = await serve(({ headers, url }) =>
       headers['metadata'] === 'true' && url?.endsWith('?api-version=2021-02-01&format=text') === true
         ? { status: 200, body: '10.9.9.9' }
@@ -399,7 +399,7 @@ describe('a metadata service on loopback', () => {
     expect((await done).cloud).toMatchObject({ value: { provider: 'azure', address: '10.9.9.9' } });
   });
 
-  test('a page that is no address is not taken', async () => {
+  test('a response that is not an IP address is rejected', async () => {
     const http = await serve(() => ({ status: 200, body: '<html>captive portal</html>' }));
     const { done } = await collectOn('Amazon EC2', http);
     expect((await done).cloud).toMatchObject({ state: 'absent', why: expect.stringContaining('not an address') });
@@ -416,7 +416,7 @@ describe('the kernel tables', () => {
       'ens5',
     ],
     ['a route that is down does not count', `${head}eth0\t00000000\t01\t0002\t0\t0\t0\t00000000\t0\t0\t0\n`, null],
-    ['half of the world is not the world', `${head}tun0\t00000000\t01\t0003\t0\t0\t0\t00000080\t0\t0\t0\n`, null],
+    ['a /1 route is not a default route', `${head}tun0\t00000000\t01\t0003\t0\t0\t0\t00000080\t0\t0\t0\n`, null],
     ['a network route', `${head}eth0\t000011AC\t00000000\t0001\t0\t0\t0\t0000FFFF\t0\t0\t0\n`, null],
     ['no file', '', null],
   ])('%s', (_title, text, expected) => expect(defaultRouteInterface(text)).toBe(expected));
@@ -426,7 +426,7 @@ describe('the kernel tables', () => {
     expect(interfaceNamesOf(text)).toEqual(['lo', 'docker0', 'eth0']);
   });
 
-  test("Node's interfaces get the project's form", () => {
+  test('Node.js interfaces are converted to InterfaceAddress', () => {
     const common = { mac: '00:00:00:00:00:00', netmask: '' };
     expect(
       toInterfaceAddresses({

@@ -1,4 +1,4 @@
-// Facts of typical worlds, to be varied by the tests.
+// The facts of typical environments, which the tests modify as needed.
 import {
   absent,
   type ContainerNetwork,
@@ -88,7 +88,7 @@ export function docker(container: Partial<DockerContainer> | null, rest: Partial
   });
 }
 
-/** `published('8301:8301/tcp', '127.0.0.1:8301:8301/udp')`. */
+/** Parses port bindings such as `8301:8301/tcp` and `127.0.0.1:8301:8301/udp`. */
 export function published(...specs: readonly string[]) {
   return specs.map((spec) => {
     const [, hostIp = '0.0.0.0', hostPort, containerPort, protocol] =
@@ -139,7 +139,7 @@ export const settings: AdvertiseSettings = {
   ports: { serfLan: 8301, serfWan: 0, server: 0 },
 };
 
-/** A network as the engine tells of it. */
+/** Builds a network as the engine reports it. */
 export const network = (name: string, address: string, rest: Partial<ContainerNetwork> = {}): ContainerNetwork => ({
   name,
   address,

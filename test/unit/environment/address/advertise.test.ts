@@ -1,4 +1,4 @@
-// Which address is advertised: a case a rung of the ladder, and what is said about the result.
+// Tests the choice of the advertise address, with cases for each source, and the resulting warnings.
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { whyNotAdvertisable } from '../../../../src/environment/address/ip.ts';
@@ -28,14 +28,26 @@ import {
 const lo = address('lo', '127.0.0.1/8');
 const pod = { KUBERNETES_SERVICE_HOST: '10.96.0.1' };
 
-describe('the ladder', () => {
+describe('address source priority', () => {
   test.each<[string, EnvironmentFacts, Partial<AdvertiseSettings>, string | null, string]>([
     // 1: settings
-    ['a flag wins over everything', publishedBridge, { advertiseAddr: '10.9.9.9' }, '10.9.9.9', 'advertise_addr'],
-    ['a loopback flag is obeyed', host, { advertiseAddr: '127.0.0.1' }, '127.0.0.1', 'advertise_addr'],
+    [
+      'the advertise flag has the highest priority',
+      publishedBridge,
+      { advertiseAddr: '10.9.9.9' },
+      '10.9.9.9',
+      'advertise_addr',
+    ],
+    [
+      'a loopback address from the flag is accepted',
+      host,
+      { advertiseAddr: '127.0.0.1' },
+      '127.0.0.1',
+      'advertise_addr',
+    ],
     ['a bind address is advertised', host, { bindAddr: '10.1.2.99' }, '10.1.2.99', 'bind_addr'],
     [
-      'a flag wins over the bind address',
+      'the advertise flag overrides the bind address',
       host,
       { bindAddr: '10.1.2.99', advertiseAddr: '10.9.9.9' },
       '10.9.9.9',
@@ -43,7 +55,7 @@ describe('the ladder', () => {
     ],
     // 2: environment
     [
-      'our variable wins over the bind address',
+      'PORTOLAN_ADVERTISE_ADDR overrides the bind address',
       { ...host, variables: { PORTOLAN_ADVERTISE_ADDR: '10.5.5.5' } },
       { bindAddr: '10.1.2.99' },
       '10.5.5.5',
@@ -59,14 +71,14 @@ describe('the ladder', () => {
     ['NODE_IP in a container', { ...bridge, variables: { NODE_IP: '10.5.5.6' } }, {}, '10.5.5.6', 'variable NODE_IP'],
     ['POD_IP in a pod', { ...bridge, variables: { ...pod, POD_IP: '10.5.5.7' } }, {}, '10.5.5.7', 'variable POD_IP'],
     [
-      'HOST_IP on a host is not ours',
+      'HOST_IP is ignored outside a container',
       { ...host, variables: { HOST_IP: '10.5.5.5' } },
       {},
       '10.1.2.3',
       'interface ens5',
     ],
     [
-      'a loopback HOST_IP is refused',
+      'a loopback HOST_IP is rejected',
       { ...hostNetwork, variables: { HOST_IP: '127.0.0.1' } },
       {},
       '10.1.2.3',
@@ -76,43 +88,55 @@ describe('the ladder', () => {
     ['a host with one private address', host, {}, '10.1.2.3', 'interface ens5'],
     ['host network', hostNetwork, {}, '10.1.2.3', 'interface ens5'],
     [
-      'of several private addresses the default route decides',
+      'the default route selects among several private addresses',
       { ...host, interfaces: [lo, address('eth1', '192.168.7.1/24'), address('ens5', '10.1.2.3/24')] },
       {},
       '10.1.2.3',
       'interface ens5',
     ],
     [
-      'without default route the one that is not the Docker bridge',
+      'without a default route, the address outside the Docker bridge is chosen',
       { ...hostNetwork, defaultInterface: null },
       {},
       '10.1.2.3',
       'interface ens5',
     ],
     [
-      'several without default route are refused',
+      'several addresses without a default route are rejected',
       { ...host, defaultInterface: null, interfaces: [lo, address('a', '10.1.1.1/24'), address('b', '10.2.2.2/24')] },
       {},
       null,
       '',
     ],
     [
-      'a public address alone',
+      'a single public address is chosen',
       { ...host, interfaces: [lo, address('ens5', '8.8.4.4/24')] },
       {},
       '8.8.4.4',
       'interface ens5',
     ],
     [
-      'bind :: takes the public IPv6 address',
+      'bind :: selects the public IPv6 address',
       { ...host, interfaces: [...host.interfaces, address('ens5', 'fe80::1/64'), address('ens5', '2600:1f18::7/64')] },
       { bindAddr: '::' },
       '2600:1f18::7',
       'interface ens5',
     ],
-    ['nothing but loopback', { ...host, interfaces: [lo], defaultInterface: null }, {}, '127.0.0.1', 'interface lo'],
-    ['nothing at all', { ...host, interfaces: [], defaultInterface: null }, {}, null, ''],
-    ['link-local is refused', { ...host, interfaces: [lo, address('ens5', '169.254.3.4/16')] }, {}, null, ''],
+    [
+      'loopback is used if there is no other interface',
+      { ...host, interfaces: [lo], defaultInterface: null },
+      {},
+      '127.0.0.1',
+      'interface lo',
+    ],
+    ['no address is chosen without interfaces', { ...host, interfaces: [], defaultInterface: null }, {}, null, ''],
+    [
+      'a link-local address is rejected',
+      { ...host, interfaces: [lo, address('ens5', '169.254.3.4/16')] },
+      {},
+      null,
+      '',
+    ],
     [
       'macvlan',
       {
@@ -125,21 +149,21 @@ describe('the ladder', () => {
       'interface eth0',
     ],
     [
-      'awsvpc, by the interface',
+      'an awsvpc task uses its interface address',
       { ...bridge, interfaces: [lo, address('eth0', '10.4.4.4/24')], ecsTask: ecsTask('awsvpc', '10.4.4.4') },
       {},
       '10.4.4.4',
       'interface eth0',
     ],
     [
-      'awsvpc, by the endpoint where the interfaces do not tell',
+      'an awsvpc task uses the task endpoint if no interface has an address',
       { ...bridge, interfaces: [], defaultInterface: null, ecsTask: ecsTask('awsvpc', '10.4.4.4') },
       {},
       '10.4.4.4',
       'ECS task metadata',
     ],
     [
-      'overlay, not the gateway bridge',
+      'the overlay address is preferred to the gateway bridge',
       {
         ...bridge,
         interfaces: [lo, address('eth0', '10.0.1.5/24'), address('eth1', '172.18.0.3/16')],
@@ -170,22 +194,22 @@ describe('the ladder', () => {
     // 4: ECS metadata file
     ['ECS metadata file', { ...bridge, ecsFile: ecsFile('10.3.3.3') }, {}, '10.3.3.3', 'ECS metadata file'],
     [
-      'the file wins over the instance metadata',
+      'the ECS metadata file overrides the instance metadata',
       { ...bridge, ecsFile: ecsFile('10.3.3.3'), cloud: ec2('10.6.6.6') },
       {},
       '10.3.3.3',
       'ECS metadata file',
     ],
     [
-      'an old agent writes no host address into the file',
+      'cloud metadata is used if an old ECS agent omits the host address from the file',
       { ...bridge, ecsFile: ecsFile(undefined), cloud: ec2('10.6.6.6') },
       {},
       '10.6.6.6',
       'cloud metadata',
     ],
-    // 5: the endpoint of a bridge task knows only the bridge address
+    // 5: the task endpoint of a bridge task reports only the bridge address
     [
-      'the task endpoint of a bridge task is no help',
+      'the task endpoint is not used for a bridge task',
       { ...bridge, ecsTask: ecsTask('bridge', '172.17.0.2'), cloud: ec2('10.6.6.6') },
       {},
       '10.6.6.6',
@@ -194,7 +218,7 @@ describe('the ladder', () => {
     // 6-9: clouds
     ['EC2', { ...bridge, cloud: ec2('10.6.6.6') }, {}, '10.6.6.6', 'cloud metadata'],
     [
-      'EC2 local-ipv4 is wrong for an awsvpc task',
+      'EC2 local-ipv4 is not used for an awsvpc task',
       {
         ...bridge,
         interfaces: [lo, address('eth0', '10.4.4.4/24')],
@@ -206,7 +230,7 @@ describe('the ladder', () => {
       'interface eth0',
     ],
     [
-      'the metadata address is useless when the gossip port is known not to be published',
+      'the metadata address is skipped if the gossip port is known to be unpublished',
       { ...bridge, docker: docker({}), cloud: ec2('10.6.6.6') },
       {},
       '172.17.0.2',
@@ -214,14 +238,14 @@ describe('the ladder', () => {
     ],
     // 10: published on a specific address
     [
-      'the address the port is published on',
+      'the address that the gossip port is published on is chosen',
       { ...bridge, docker: docker({ publishedPorts: published('10.7.7.7:8301:8301/tcp', '10.7.7.7:8301:8301/udp') }) },
       {},
       '10.7.7.7',
       'published port',
     ],
     [
-      'published on loopback is refused',
+      'a port binding on loopback is rejected',
       { ...bridge, docker: docker({ publishedPorts: published('127.0.0.1:8301:8301/tcp') }) },
       {},
       '172.17.0.2',
@@ -238,15 +262,15 @@ describe('the ladder', () => {
       '10.99.0.10',
       'swarm node address',
     ],
-    // 13: keep what is there
-    ['a bridge container that knows nothing else', bridge, {}, '172.17.0.2', 'interface eth0'],
+    // 13: fall back to the container's address
+    ['a bridge container without other sources uses its own address', bridge, {}, '172.17.0.2', 'interface eth0'],
   ])('%s', (_title, facts, changes, expected, source) => {
     const decision = decideAdvertise(facts, { ...settings, ...changes });
     expect([decision.address, decision.source]).toEqual([expected, source]);
     expect(decision.error === null).toBe(expected !== null);
   });
 
-  test('a refusal uses the words of Consul and names the choices', () => {
+  test("the error uses Consul's wording and lists the addresses", () => {
     const facts = {
       ...host,
       defaultInterface: null,
@@ -257,7 +281,7 @@ describe('the ladder', () => {
     );
   });
 
-  test('lower rungs are named as alternatives, best first', () => {
+  test('lower-priority addresses are listed as alternatives, best first', () => {
     const facts = { ...bridge, ecsFile: ecsFile('10.3.3.3'), cloud: ec2('10.6.6.6') };
     expect(decideAdvertise(facts, settings).alternatives).toEqual([
       { address: '10.6.6.6', source: 'cloud metadata' },
@@ -265,7 +289,7 @@ describe('the ladder', () => {
     ]);
   });
 
-  test('exactly one rung is chosen, whatever is found', () => {
+  test('exactly one source is chosen for any combination of findings', () => {
     const some = fc.constantFrom('10.6.6.6', '127.0.0.1', '0.0.0.0', '169.254.1.1', 'text', '2001:db8::1');
     fc.assert(
       fc.property(fc.constantFrom(host, bridge, hostNetwork, publishedBridge), some, some, (world, file, cloud) => {
@@ -293,20 +317,20 @@ describe('warnings', () => {
   const texts = (facts: EnvironmentFacts, changes: Partial<AdvertiseSettings> = {}) =>
     decideAdvertise(facts, { ...settings, ...changes }).warnings.map(({ text }) => text);
 
-  test('none on a host, with the host network, or published and found', () => {
+  test('there are none on a host, on the host network, or with published ports and a detected address', () => {
     for (const facts of [host, hostNetwork, { ...publishedBridge, cloud: ec2('10.6.6.6') }]) {
       expect(texts(facts)).toEqual([]);
     }
   });
 
-  test('none about ports that the address is not for; then the host address counts whatever is published', () => {
+  test('without gossip ports, there are no port warnings and the host address is used regardless of publishing', () => {
     const facts = { ...bridge, docker: docker({}), cloud: ec2('10.6.6.6') };
     const decision = decideAdvertise(facts, { ...settings, ports: { serfLan: 0, serfWan: 0, server: 0 } });
     expect(decision).toMatchObject({ address: '10.6.6.6', warnings: [], ports: {} });
     expect(decideAdvertise(facts, settings).address).toBe('172.17.0.2');
   });
 
-  test('none when behind NAT with a configured address and both ports published', () => {
+  test('there are none behind NAT with a configured address and both ports published', () => {
     expect(texts(publishedBridge, { advertiseAddr: '10.9.9.9' })).toEqual([]);
   });
 
@@ -340,7 +364,7 @@ describe('warnings', () => {
       {},
       /unknown network mode/,
     ],
-    ['mode none', { ...bridge, interfaces: [lo], defaultInterface: null }, {}, /only loopback/],
+    ['the network mode is none', { ...bridge, interfaces: [lo], defaultInterface: null }, {}, /only loopback/],
     ['the token timed out', { ...bridge, metadataTokenTimedOut: true, cloud: absent('x') }, {}, /hop limit is 1/],
     [
       'the engine is rootless',
@@ -352,7 +376,7 @@ describe('warnings', () => {
       /rootless/,
     ],
     [
-      'our variable is no address',
+      'PORTOLAN_ADVERTISE_ADDR is not an IP address',
       { ...host, variables: { PORTOLAN_ADVERTISE_ADDR: 'box' } },
       {},
       /"box" is not an IP address/,
@@ -366,7 +390,7 @@ describe('warnings', () => {
 });
 
 describe('advertised ports', () => {
-  test('follow the published ones where those differ', () => {
+  test('are the published ports if those differ from the bound ports', () => {
     const facts = {
       ...bridge,
       docker: docker({ publishedPorts: published('18301:8301/tcp', '18301:8301/udp', '8300:8300/tcp') }),
@@ -375,13 +399,13 @@ describe('advertised ports', () => {
     expect(decideAdvertise(facts, { ...settings, ports, advertiseAddr: '10.9.9.9' }).ports).toEqual({ serfLan: 18301 });
   });
 
-  test('are the bound ones without NAT', () => {
+  test('are the bound ports without NAT', () => {
     const facts = { ...hostNetwork, docker: docker({ networkMode: 'host', publishedPorts: published('1:8301/tcp') }) };
     expect(decideAdvertise(facts, settings).ports).toEqual({});
   });
 });
 
-test('settings decide without any probe when there is an address in them', () => {
+test('no probe is needed if the settings contain an address', () => {
   expect(isDecidedBySettings(settings, {})).toBe(false);
   expect(isDecidedBySettings({ ...settings, bindAddr: '::' }, { HOST_IP: '10.0.0.1' })).toBe(false);
   expect(isDecidedBySettings({ ...settings, bindAddr: '10.0.0.1' }, {})).toBe(true);

@@ -28,7 +28,12 @@ describe('the host address does not depend on container bridges', () => {
     ['a public address without a default route', [address('eth0', '198.51.100.10/24')], null, '198.51.100.10'],
     ['a private address', [address('eth0', '10.1.2.3/24')], 'eth0', '10.1.2.3'],
     ["an address in Docker's default pool", [address('eth0', '172.17.5.5/24')], null, '172.17.5.5'],
-    ['both kinds', [address('eth0', '198.51.100.10/24'), address('eth1', '10.1.2.3/24')], 'eth0', '10.1.2.3'],
+    [
+      'a public and a private address',
+      [address('eth0', '198.51.100.10/24'), address('eth1', '10.1.2.3/24')],
+      'eth0',
+      '10.1.2.3',
+    ],
     ['a bridge that has the default route', [address('br0', '198.51.100.10/24')], 'br0', '198.51.100.10'],
   ])('on a host with %s', (_title, own, defaultInterface, expected) => {
     for (const bridges of bridgeSets) {

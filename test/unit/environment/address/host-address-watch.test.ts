@@ -1,4 +1,4 @@
-// The address of what this host publishes, while the world around it changes.
+// Tests how the host address of published ports is refreshed when the environment changes.
 import { describe, expect, test } from 'vitest';
 import { type HostAddressDecision, HostAddressWatch } from '../../../../src/environment/index.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
@@ -41,8 +41,8 @@ async function setUp(first: HostAddressDecision = found('10.0.0.1')) {
   return { clock, lines, answers, watch, changes: () => changes, looks: () => looks };
 }
 
-describe('the address of what this host publishes', () => {
-  test('is followed when it changes, once, with a line that names both', async () => {
+describe('HostAddressWatch', () => {
+  test('reports a changed address once and logs the old and new address', async () => {
     const { clock, lines, answers, watch, changes } = await setUp();
     await clock.advance(60_000);
     expect(changes()).toBe(0);
@@ -53,7 +53,7 @@ describe('the address of what this host publishes', () => {
     expect(lines).toEqual([expect.stringMatching(/from=10.0.0.1 to=10.0.0.2/)]);
   });
 
-  test.each([[missing], [new Error('no interface')]])('stays when the answer is %s', async (next) => {
+  test.each([[missing], [new Error('no interface')]])('keeps the address if a refresh yields %s', async (next) => {
     const { clock, answers, watch, changes } = await setUp();
     answers.next = next;
     await clock.advance(90_000);
@@ -64,7 +64,7 @@ describe('the address of what this host publishes', () => {
     expect(watch.current.ipv4).toBe('10.0.0.3');
   });
 
-  test('is found within seconds when the engine comes after the agent', async () => {
+  test('finds the address within seconds if the engine starts after the agent', async () => {
     const { clock, lines, answers, watch, changes } = await setUp(missing);
     expect(lines).toEqual([]);
     answers.next = found('172.18.0.1', { reach: 'this-host' });
@@ -73,7 +73,7 @@ describe('the address of what this host publishes', () => {
     expect(changes()).toBe(1);
   });
 
-  test('is looked for ever less while no engine answers, and at once when it does', async () => {
+  test('backs off while the engine is unreachable and refreshes immediately when it connects', async () => {
     const { clock, answers, watch, looks } = await setUp(missing);
     await clock.advance(600_000);
     expect(looks()).toBeLessThan(25);
@@ -83,21 +83,21 @@ describe('the address of what this host publishes', () => {
     expect(watch.current.ipv4).toBe('172.18.0.1');
   });
 
-  test('is looked for every few seconds when the engine answers and does not know', async () => {
+  test('refreshes every few seconds if the engine responds but provides no address', async () => {
     const { clock, answers, looks } = await setUp(missing);
     answers.next = unknown;
     await clock.advance(300_000);
     expect(looks()).toBeGreaterThan(90);
   });
 
-  test('is missed in one warning, once the engine has answered', async () => {
+  test('warns once about a missing address after the engine has responded', async () => {
     const { clock, lines, answers } = await setUp(missing);
     answers.next = unknown;
     await clock.advance(60_000);
     expect(lines).toEqual([expect.stringMatching(/WARN.*published ports are not registered: rootless.*set it/i)]);
   });
 
-  test('does not fall back to the bridge when the metadata service is silent for once', async () => {
+  test('does not fall back to the bridge gateway after one failed metadata request', async () => {
     const { clock, answers, watch } = await setUp(found('10.6.6.6', { source: 'cloud metadata' }));
     const silent = { source: 'cloud metadata', verdict: 'absent', address: null, detail: 'no answer' } as const;
     answers.next = found('172.17.0.1', { source: 'gateway of network bridge', reach: 'this-host', rungs: [silent] });
@@ -105,7 +105,7 @@ describe('the address of what this host publishes', () => {
     expect(watch.current.ipv4).toBe('10.6.6.6');
   });
 
-  test('is not looked at any more after the stop', async () => {
+  test('does not refresh after stop()', async () => {
     const { clock, answers, watch, changes } = await setUp();
     watch.stop();
     answers.next = found('10.0.0.2');
@@ -114,7 +114,7 @@ describe('the address of what this host publishes', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('is not looked at when settings decide', async () => {
+  test('does not refresh if a setting determines the address', async () => {
     const clock = new VirtualClock();
     const watch = new HostAddressWatch({ first: found('10.0.0.1'), clock, logger: recordingLogger().logger });
     await watch.start(() => undefined, { isNeeded: true });

@@ -1,4 +1,4 @@
-// Where others reach what the host publishes, in every place an agent may stand.
+// Tests the choice of the host address for published ports in every agent placement.
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
@@ -25,7 +25,7 @@ const open: HostAddressSettings = { advertiseAddr: null, bindAddr: '0.0.0.0', go
 const lo = address('lo', '127.0.0.1/8');
 const shop = network('shop_default', '172.17.0.2', { gateway: '172.17.0.1' });
 
-/** A container of a compose project, with the socket. */
+/** A container in a Compose project with access to the Docker socket. */
 const compose: EnvironmentFacts = {
   ...bridge,
   docker: docker({ networkMode: 'shop_default', networks: [shop] }),
@@ -41,50 +41,62 @@ const onNetwork = (driver: string, gateway: string): EnvironmentFacts => ({
 
 describe('the host address', () => {
   test.each<[string, EnvironmentFacts, Partial<HostAddressSettings>, string, string]>([
-    ['on a host: its interface', host, {}, '10.1.2.3', 'interface ens5'],
-    ['on a host that binds one address: that one', host, { bindAddr: '10.1.2.99' }, '10.1.2.99', 'bind_addr'],
-    ['on a host whose agent listens on loopback', host, { bindAddr: '127.0.0.1' }, '10.1.2.3', 'interface ens5'],
-    ['with the host network', hostNetwork, {}, '10.1.2.3', 'interface ens5'],
-    ['by flag', compose, { advertiseAddr: '10.9.9.9' }, '10.9.9.9', 'advertise_addr'],
+    ['is the interface address on a host', host, {}, '10.1.2.3', 'interface ens5'],
+    ['is the bind address if the agent binds one address', host, { bindAddr: '10.1.2.99' }, '10.1.2.99', 'bind_addr'],
     [
-      'by variable',
+      'is the interface address if the agent binds loopback',
+      host,
+      { bindAddr: '127.0.0.1' },
+      '10.1.2.3',
+      'interface ens5',
+    ],
+    ['is the interface address on the host network', hostNetwork, {}, '10.1.2.3', 'interface ens5'],
+    ['can be set by flag', compose, { advertiseAddr: '10.9.9.9' }, '10.9.9.9', 'advertise_addr'],
+    [
+      'can be set by environment variable',
       { ...compose, variables: { PORTOLAN_ADVERTISE_ADDR: '10.9.9.9' } },
       {},
       '10.9.9.9',
       'variable PORTOLAN_ADVERTISE_ADDR',
     ],
     [
-      "a flag with the container's own address is the agent's only",
+      'ignores an advertise address that belongs to the container',
       compose,
       { advertiseAddr: '172.17.0.2' },
       '172.17.0.1',
       'gateway of network shop_default',
     ],
     [
-      "a bound address of the container is the agent's only",
+      'ignores a bind address that belongs to the container',
       compose,
       { bindAddr: '172.17.0.2' },
       '172.17.0.1',
       'gateway of network shop_default',
     ],
-    ['HOST_IP', { ...compose, variables: { HOST_IP: '10.5.5.5' } }, {}, '10.5.5.5', 'variable HOST_IP'],
+    ['comes from HOST_IP', { ...compose, variables: { HOST_IP: '10.5.5.5' } }, {}, '10.5.5.5', 'variable HOST_IP'],
     [
-      'POD_IP is no host',
+      'ignores POD_IP',
       { ...compose, variables: { POD_IP: '10.5.5.5' } },
       {},
       '172.17.0.1',
       'gateway of network shop_default',
     ],
-    ['ECS metadata file', { ...compose, ecsFile: ecsFile('10.3.3.3') }, {}, '10.3.3.3', 'ECS metadata file'],
     [
-      'EC2, though the gossip port is not published',
+      'comes from the ECS metadata file',
+      { ...compose, ecsFile: ecsFile('10.3.3.3') },
+      {},
+      '10.3.3.3',
+      'ECS metadata file',
+    ],
+    [
+      'comes from EC2 metadata even if the gossip port is not published',
       { ...compose, cloud: ec2('10.6.6.6') },
       {},
       '10.6.6.6',
       'cloud metadata',
     ],
     [
-      "EC2 beside a task with an address of its own: the instance's",
+      "is the EC2 instance's address for an awsvpc task",
       {
         ...bridge,
         interfaces: [lo, address('eth0', '10.4.4.4/24')],
@@ -96,14 +108,14 @@ describe('the host address', () => {
       'cloud metadata',
     ],
     [
-      'the address the gossip port is published on',
+      'is the address that the gossip port is published on',
       { ...bridge, docker: docker({ networks: [shop], publishedPorts: published('10.7.7.7:8301:8301/tcp') }) },
       {},
       '10.7.7.7',
       'published port',
     ],
     [
-      'the swarm node, from inside an overlay',
+      'is the swarm node address in an overlay network',
       {
         ...bridge,
         docker: docker(
@@ -115,16 +127,16 @@ describe('the host address', () => {
       '10.99.0.10',
       'swarm node address',
     ],
-    ['the gateway of the own bridge', compose, {}, '172.17.0.1', 'gateway of network shop_default'],
+    ["is the gateway of the container's bridge", compose, {}, '172.17.0.1', 'gateway of network shop_default'],
     [
-      'the same behind a proxy that hides networks',
+      'is the gateway even if a proxy blocks network inspection',
       onNetwork('', '172.17.0.1'),
       {},
       '172.17.0.1',
       'gateway of network lan',
     ],
     [
-      'the first of two bridges, whichever the engine lists first',
+      "is the gateway of the primary bridge, regardless of the engine's order",
       {
         ...bridge,
         docker: docker({
@@ -137,7 +149,7 @@ describe('the host address', () => {
       'gateway of network shop_default',
     ],
     [
-      'a host without network: its bridge',
+      'is the bridge address on a host without a network',
       { ...hostNetwork, interfaces: [lo, address('docker0', '172.17.0.1/16')], defaultInterface: null },
       {},
       '172.17.0.1',
@@ -149,7 +161,7 @@ describe('the host address', () => {
     expect(decision.missing).toBeUndefined();
   });
 
-  test('of a bridge with both families is two', () => {
+  test('includes both IP families of a dual-stack bridge', () => {
     const both = network('six', '172.17.0.2', { gateway: '172.17.0.1', gatewayV6: '2001:db8:9::1' });
     const facts = { ...bridge, docker: docker({ networkMode: 'six', networks: [both] }) };
     expect(decideHostAddress(facts, open)).toMatchObject({ ipv4: '172.17.0.1', ipv6: '2001:db8:9::1' });
@@ -169,12 +181,12 @@ describe('the host address', () => {
       { ...hostNetwork, docker: docker({ networkMode: 'host' }, { desktop: true }) },
       'this-host',
     ],
-  ])('%s is reached by whom it says', (_title, facts, reach) => {
+  ])('%s has the correct reach', (_title, facts, reach) => {
     expect(decideHostAddress(facts, open).reach).toBe(reach);
   });
 
   test.each<[string, EnvironmentFacts, RegExp, boolean]>([
-    ['no engine answers', { ...bridge, docker: absent('no answer within 800 ms') }, /no answer within 800 ms/, true],
+    ['no engine responds', { ...bridge, docker: absent('no answer within 800 ms') }, /no answer within 800 ms/, true],
     [
       'the engine is rootless',
       { ...bridge, docker: docker({ networks: [shop] }, { rootless: true }) },
@@ -182,13 +194,18 @@ describe('the host address', () => {
       false,
     ],
     [
-      'a rootless engine has a "host network" of its own',
+      'the container uses the host network of a rootless engine',
       { ...hostNetwork, docker: docker({ networkMode: 'host' }, { rootless: true }) },
       /rootless/,
       false,
     ],
-    ['the engine is another one', { ...bridge, docker: docker(null) }, /does not know this container/, false],
-    ['macvlan has a router for a gateway', onNetwork('macvlan', '192.168.1.1'), /no network of this container/, false],
+    [
+      'the engine does not manage this container',
+      { ...bridge, docker: docker(null) },
+      /does not know this container/,
+      false,
+    ],
+    ['the macvlan gateway is a router', onNetwork('macvlan', '192.168.1.1'), /no network of this container/, false],
     [
       'a host has several addresses and no default route',
       { ...host, defaultInterface: null, interfaces: [lo, address('a', '10.1.1.1/24'), address('b', '10.2.2.2/24')] },
@@ -224,6 +241,6 @@ test.each<[EnvironmentFacts, string]>([
     { ...bridge, docker: docker(null) },
     'none (where others reach what this host publishes cannot be told from inside this container: the engine at unix:///var/run/docker.sock does not know this container)',
   ],
-])('the banner says %#: %s', (facts, expected) => {
+])('banner text %#: %s', (facts, expected) => {
   expect(describeHostAddress(decideHostAddress(facts, open))).toBe(expected);
 });

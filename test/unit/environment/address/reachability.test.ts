@@ -1,4 +1,4 @@
-// What the first member on another host makes a fault of.
+// Tests the reachability warnings that appear when a member on another host joins.
 import { describe, expect, test } from 'vitest';
 import {
   decideAdvertise,
@@ -22,7 +22,7 @@ function warning(members: readonly string[], facts: EnvironmentFacts, advertiseA
   return poolReachWarning(members, facts, decideAdvertise(facts, { ...settings, advertiseAddr }), hostAddress);
 }
 
-test('neighbours in a container network are on this host; what shares a LAN with a host is not', () => {
+test('members on a local container network count as this host, and members on the LAN do not', () => {
   const members = ['127.0.0.1', '172.17.0.2', '172.17.0.9', '10.1.2.9'];
   expect(onOtherHosts(members, compose)).toEqual(['10.1.2.9']);
   expect(onOtherHosts([...members, '10.1.2.3'], hostNetwork)).toEqual(['10.1.2.9']);
@@ -30,7 +30,7 @@ test('neighbours in a container network are on this host; what shares a LAN with
 });
 
 describe('a member on another host', () => {
-  test('makes a warning of a gateway that services are registered with, and names the setting', () => {
+  test('causes a warning with a fix if services are registered with a bridge gateway', () => {
     const { text, fix } = warning(['10.1.2.9'], compose)!;
     expect(text).toContain('10.1.2.9');
     expect(text).toContain('published ports are registered at 172.17.0.1 (gateway of network shop_default)');
@@ -38,7 +38,7 @@ describe('a member on another host', () => {
     expect(fix).toMatch(/-advertise.*publish the gossip port/);
   });
 
-  test('that reaches the agent, but not what its host publishes, names the registrator too', () => {
+  test('causes a warning that mentions the registrator if only the published ports are unreachable', () => {
     const advertise = { ...decideAdvertise(compose, settings), address: '10.1.2.3' };
     const hostAddress = decideHostAddress(compose, { advertiseAddr: null, bindAddr: '0.0.0.0', gossipPort: 8301 });
     expect(poolReachWarning(['10.1.2.9'], compose, advertise, hostAddress)!.fix).toMatch(
@@ -47,21 +47,21 @@ describe('a member on another host', () => {
     expect(poolReachWarning(['10.1.2.9'], compose, advertise, undefined)).toBeUndefined();
   });
 
-  test('is told of the hop limit where that is what hides the address', () => {
+  test('causes a warning that mentions the hop limit if the metadata token timed out', () => {
     expect(warning(['10.1.2.9'], { ...compose, metadataTokenTimedOut: true })!.fix).toContain('hop-limit 2');
   });
 
   test.each<[string, readonly string[], EnvironmentFacts, string | null]>([
-    ['everybody is on one box', ['172.17.0.2', '172.17.0.9'], compose, null],
+    ['all members are on one host', ['172.17.0.2', '172.17.0.9'], compose, null],
     ['the address is set', ['10.1.2.9'], compose, '10.1.2.3'],
     ['the agent is on the host', ['10.1.2.9'], host, null],
     [
-      'metadata knows the host and the gossip port is published',
+      'metadata provides the host address and the gossip port is published',
       ['10.1.2.9'],
       { ...publishedBridge, cloud: ec2('10.6.6.6') },
       null,
     ],
-  ])('changes nothing when %s', (_title, members, facts, advertiseAddr) => {
+  ])('causes no warning when %s', (_title, members, facts, advertiseAddr) => {
     expect(warning(members, facts, advertiseAddr)).toBeUndefined();
   });
 });

@@ -1,4 +1,4 @@
-// The answers are shaped as the ECS agent's introspection endpoint gives them.
+// The responses have the format of the ECS agent's introspection endpoint.
 import { expect, test } from 'vitest';
 import { ecsTaskAddresses, type HttpRequest } from '../../../../src/environment/index.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
@@ -8,7 +8,7 @@ const task = (networks: unknown): string =>
   JSON.stringify({ Arn: 'arn:task', Containers: [{ DockerId: 'other' }, { DockerId: id, Networks: networks }] });
 const { signal } = new AbortController();
 
-/** Asks with these answers by host; others refuse. */
+/** Runs a lookup against the given response for each host. Other hosts refuse the connection. */
 async function ask(answers: Readonly<Record<string, string>>, hosts: readonly string[] = []) {
   const asked: string[] = [];
   const http: HttpRequest = ({ url }) => {
@@ -21,19 +21,22 @@ async function ask(answers: Readonly<Record<string, string>>, hosts: readonly st
   return { address, asked };
 }
 
-test('the address of the container’s task', async () => {
+test('returns the address of the container’s task', async () => {
   const networks = [{ NetworkMode: 'awsvpc', IPv4Addresses: ['10.0.4.6'], IPv6Addresses: ['2001:db8::6'] }];
   const { address, asked } = await ask({ '127.0.0.1': task(networks) }, ['192.0.2.1']);
   expect(address).toEqual({ ipv4: '10.0.4.6', ipv6: '2001:db8::6' });
   expect(asked).toEqual([`http://127.0.0.1:51678/v1/tasks?dockerid=${id}`]);
 });
 
-test('from a container the host is asked by its address', async () => {
+test('falls back to the host’s address if loopback refuses the connection', async () => {
   const { address, asked } = await ask({ '192.0.2.1': task([{ IPv4Addresses: ['10.0.4.6'] }]) }, ['192.0.2.1']);
   expect(address).toEqual({ ipv4: '10.0.4.6' });
   expect(asked).toHaveLength(2);
 });
 
-test.each(['{}', 'not json', task(undefined), task([{ NetworkMode: 'awsvpc' }])])('nobody knows: %s', async (body) => {
-  expect((await ask({ '127.0.0.1': body })).address).toBeUndefined();
-});
+test.each(['{}', 'not json', task(undefined), task([{ NetworkMode: 'awsvpc' }])])(
+  'returns undefined for the response %s',
+  async (body) => {
+    expect((await ask({ '127.0.0.1': body })).address).toBeUndefined();
+  },
+);

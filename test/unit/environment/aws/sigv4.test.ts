@@ -1,4 +1,4 @@
-// The signatures that AWS publishes for Signature Version 4: its test suite, and the example of its documentation.
+// Tests Signature Version 4 against the signatures in AWS's test suite and documentation.
 import { expect, test } from 'vitest';
 import { signRequest, uriEncode } from '../../../../src/environment/aws/sigv4.ts';
 
@@ -73,7 +73,7 @@ test('post-sts-header-before: the session token is sent and signed', () => {
   });
 });
 
-test("the documentation's ListUsers", () => {
+test('the ListUsers example from the AWS documentation', () => {
   const request = {
     method: 'GET',
     url: 'https://iam.amazonaws.com/?Action=ListUsers&Version=2010-05-08',
@@ -85,13 +85,13 @@ test("the documentation's ListUsers", () => {
   );
 });
 
-// Not published; computed by AWS's own botocore 1.43.11.
-test('a port belongs to the host, and a path is encoded twice', () => {
+// This signature is not published. It was computed with botocore 1.43.11.
+test('the Host header includes the port, and the path is encoded twice', () => {
   const request = { method: 'GET', url: 'http://127.0.0.1:4566/a%20b/ሴ', headers: {}, body: '' };
   const { Authorization } = signRequest(request, { ...scope, region: 'eu-west-1', service: 'ec2' }, credentials);
   expect(Authorization).toMatch(/d9b9e037f18c254aec5cc21c79fa4ef2edf45b3098d53e96e8aea562d0315cfe$/);
 });
 
-test('encoding keeps nothing but letters, digits and - . _ ~', () => {
+test('uriEncode escapes everything except letters, digits and - . _ ~', () => {
   expect(uriEncode("aZ09-._~ !'()*+/:é")).toBe('aZ09-._~%20%21%27%28%29%2A%2B%2F%3A%C3%A9');
 });

@@ -2,7 +2,7 @@ import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { descend, parseXml, textAt, type XmlElement } from '../../../../src/environment/aws/xml.ts';
 
-test('elements, attributes, sections, comments, entities', () => {
+test('parses elements, attributes, CDATA sections, comments and entities', () => {
   const root = parseXml(
     '\uFEFF<?xml version="1.0" encoding="UTF-8"?>\n<!-- x -->\n<a xmlns="http://example.com/" b=\'1\'>\n' +
       '  <item><k>1 &lt; 2 &amp;&#x41;&#66;</k><none/></item><item ><k><![CDATA[<&>]]></k></item>\n</a>\n',
@@ -14,26 +14,26 @@ test('elements, attributes, sections, comments, entities', () => {
 });
 
 test.each([
-  ['nothing', '', 'no element'],
-  ['text', 'hello', 'text outside the root element'],
+  ['an empty document', '', 'no element'],
+  ['plain text', 'hello', 'text outside the root element'],
   ['a document type', '<!DOCTYPE a [<!ENTITY b "c">]><a>&b;</a>', '"<!DOCTYPE'],
-  ['an entity of its own', '<a>&b;</a>', 'entity &b'],
+  ['a custom entity', '<a>&b;</a>', 'entity &b'],
   ['a bare ampersand', '<a>b & c</a>', 'entity & c'],
-  ['a number that is no character', '<a>&#x110000;</a>', 'entity &#x110000'],
-  ['an open element', '<a><b></b>', '<a> is not closed'],
-  ['crossing elements', '<a><b></a></b>', '</a> closes b'],
-  ['an end alone', '</a>', '</a> closes nothing'],
-  ['two roots', '<a/><b/>', 'a second root element'],
-  ['a broken tag', '<a b></a>', '"<a b></a>"'],
-  ['depth without end', '<a>'.repeat(1000), 'more than 64 levels'],
-])('%s is refused', (_, document, reason) => {
+  ['an invalid code point', '<a>&#x110000;</a>', 'entity &#x110000'],
+  ['an unclosed element', '<a><b></b>', '<a> is not closed'],
+  ['an overlapping element', '<a><b></a></b>', '</a> closes b'],
+  ['a closing tag without an opening tag', '</a>', '</a> closes nothing'],
+  ['a second root element', '<a/><b/>', 'a second root element'],
+  ['a malformed tag', '<a b></a>', '"<a b></a>"'],
+  ['excessive nesting', '<a>'.repeat(1000), 'more than 64 levels'],
+])('%s is rejected', (_, document, reason) => {
   expect(() => parseXml(document)).toThrow(reason);
 });
 
-describe('what is written', () => {
+describe('a generated document', () => {
   const name = fc.stringMatching(/^[A-Za-z_][\w.-]{0,8}$/);
   const text = fc.string({ unit: 'grapheme' }).map((value) => value.trim());
-  /** So many levels of at most three children. */
+  /** Generates a tree of the given depth with at most three children per element. */
   const tree = (levels: number): fc.Arbitrary<XmlElement> =>
     fc.record({
       name,
@@ -45,7 +45,7 @@ describe('what is written', () => {
   const write = ({ name, children, text }: XmlElement): string =>
     `<${name}>${escape(text)}${children.map(write).join('')}</${name}>`;
 
-  test('is read back', () => {
+  test('parses to the original tree', () => {
     fc.assert(
       fc.property(element, (root) => {
         expect(parseXml(write(root))).toEqual(root);
@@ -53,7 +53,7 @@ describe('what is written', () => {
     );
   });
 
-  test('cut anywhere is refused', () => {
+  test('is rejected if it is truncated at any position', () => {
     fc.assert(
       fc.property(element, fc.nat(), (root, cut) => {
         const document = write(root);
