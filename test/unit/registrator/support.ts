@@ -1,4 +1,4 @@
-// What the registrator's tests share: small inspect documents, settings, and a backend in memory.
+// Shared helpers for the registrator tests: minimal inspect documents, settings and an in-memory backend.
 import type { Clock, ContainerInspect, Logger, Metrics, PortBinding } from '../../../src/interfaces/index.ts';
 import { sleep } from '../../../src/interfaces/index.ts';
 import type { CheckStatus, ServiceDefinition } from '../../../src/model/index.ts';
@@ -21,20 +21,20 @@ export interface Box {
   readonly labels?: Readonly<Record<string, string>>;
   /** `80/tcp` or `80`. */
   readonly expose?: readonly string[];
-  /** Keys of `Config.ExposedPorts` as compose hands them over: `5433`, `7000-7002`. */
+  /** Keys of `Config.ExposedPorts` as Compose passes them: `5433`, `7000-7002`. */
   readonly exposeAsWritten?: readonly string[];
-  /** `80/tcp` → `8080` (both wildcards), `127.0.0.1:9000`, `[::]:8088`. */
+  /** Maps a port such as `80/tcp` to bindings: `8080` (both wildcards), `127.0.0.1:9000`, `[::]:8088`. */
   readonly publish?: Readonly<Record<string, readonly string[]>>;
   readonly mode?: string;
-  /** Network → address; the default follows from the mode. */
+  /** The address on each network. The default depends on the mode. */
   readonly networks?: Readonly<Record<string, string>>;
   readonly health?: 'starting' | 'healthy' | 'unhealthy';
   readonly healthOutput?: string;
-  /** Interval of its probes, ms. */
+  /** The HEALTHCHECK interval, in ms. */
   readonly healthIntervalMs?: number;
   readonly paused?: boolean;
   readonly running?: boolean;
-  /** The engine's runtime port map as it is, when the default will not do. */
+  /** Overrides the engine's runtime port map. */
   readonly runtime?: Readonly<Record<string, readonly PortBinding[] | null>>;
 }
 
@@ -47,7 +47,7 @@ function bindings(text: string): PortBinding[] {
   return ['0.0.0.0', '::'].map((HostIp) => ({ HostIp, HostPort: match[2]! }));
 }
 
-/** An inspect document as Docker 20.10 gives it. */
+/** Builds an inspect document in the format of Docker 20.10. */
 export function inspectOf(box: Box): ContainerInspect {
   const name = box.name ?? 'w1';
   const mode = box.mode ?? 'default';
@@ -106,7 +106,7 @@ export function optionsOf(given: Partial<RegistratorOptions> = {}): RegistratorO
   });
 }
 
-/** Maps a box, with `owner` as the owner of its network. */
+/** Maps a container spec to services. `more.owner` is the owner of its network. */
 export function map(
   box: Box,
   given: Partial<RegistratorOptions> = {},
@@ -128,7 +128,7 @@ export function map(
   );
 }
 
-/** `name address:port` of every service, in order. */
+/** Returns `name address:port` for every service, in order. */
 export function places(mapping: Mapping): string[] {
   return mapping.services.map(({ definition }) => `${definition.name} ${definition.address}:${definition.port}`);
 }
@@ -153,27 +153,27 @@ export class RefusedError extends Error {
   }
 }
 
-/** A Consul agent in memory, with outages. */
+/** An in-memory Consul agent that can simulate outages. */
 export class FakeBackend implements RegistrationBackend {
   readonly name = 'fake agent';
   readonly services = new Map<string, HeldService>();
   readonly definitions = new Map<string, ServiceDefinition>();
   readonly log: string[] = [];
   readonly #clock: Clock;
-  /** Requests fail as when nothing listens. */
+  /** Requests fail with a refused connection. */
   down = false;
-  /** Requests are done, but their answers are lost. */
+  /** Requests are applied, but their responses are lost. */
   deaf = false;
-  /** Time of a request, ms. */
+  /** The latency of a request, in ms. */
   latency: () => number = () => 0;
-  /** A reason refuses the registration. */
+  /** Returns a reason to reject a registration, or undefined to accept it. */
   refuse: (definition: ServiceDefinition) => string | undefined = () => undefined;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** A service somebody else registered. */
+  /** Adds a service that another client registered. */
   addForeign(id: string, name: string): void {
     const held = { id, name, address: '1.1.1.1', port: 1, tags: [], meta: {}, checks: new Map() };
     this.services.set(id, held);

@@ -1,4 +1,4 @@
-// Limits, secret detection and check targets of the mapping. Nothing here opens a connection.
+// Tests the mapping's limits, secret detection and check targets. No test here opens a connection.
 import { describe, expect, test } from 'vitest';
 import { matchesGlob } from '../../../src/registrator/engine/container-facts.ts';
 import type { RegistratorOptions } from '../../../src/registrator/index.ts';
@@ -8,7 +8,7 @@ import { type Box, map } from './support.ts';
 const publish = { '80': ['8080'] };
 
 describe('limits', () => {
-  test('a declared range is cut at the limit of services', () => {
+  test('a declared range is truncated at the service limit', () => {
     const { services, notes } = map({ mode: 'host', labels: { SERVICE_PORT: '1-65535' } });
     expect(services).toHaveLength(4_096);
     expect(notes).toEqual([expect.stringContaining('at most 4096 services')]);
@@ -45,7 +45,7 @@ describe('limits', () => {
     [`{{matchAllElements "(a?){900}b" (split "," "${'a'.repeat(9_000)}")}}`, 'steps'],
     [`{{jsonParse "${'['.repeat(9_000)}${']'.repeat(9_000)}" ""}}`, 'nested deeper'],
     ['{{matchAllElements "(?=a)" .Config.Env}}', 'bad regular expression'],
-  ])('expensive or invalid template %# is refused', (template, note) => {
+  ])('expensive or invalid template %# is rejected', (template, note) => {
     const { services, notes } = map({ publish, labels: { SERVICE_TEMPLATE_TAGS: template } });
     expect(services).toHaveLength(1);
     expect(notes).toEqual([expect.stringContaining(note)]);

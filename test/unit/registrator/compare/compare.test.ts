@@ -1,5 +1,5 @@
-// What a client would see change if this registrator took another's place: services as registrator registers them
-// beside what the mapping makes of the same containers.
+// Tests the differences that clients would see if Portolan replaced another registrator, by comparing services in the
+// format of gliderlabs/registrator with the mapping of the same containers.
 import { describe, expect, test } from 'vitest';
 import {
   byCause,
@@ -14,7 +14,7 @@ import { type Box, hostAddress, inspectOf, map, optionsOf } from '../support.ts'
 
 const web: Box = { name: 'web1', image: 'acme/web:1', publish: { 80: ['8080'] } };
 
-/** As gliderlabs/registrator has it: no marks of ours. */
+/** Builds a service without ownership metadata, as gliderlabs/registrator registers it. */
 function held(id: string, name: string, port: number, more: Partial<HeldService> = {}): HeldService {
   return { id, name, address: hostAddress, port, tags: [], meta: {}, checks: new Map(), ...more };
 }
@@ -30,7 +30,7 @@ function compared(
   return compare({ settings, containers }, new Map(registered.map((each) => [each.id, each])));
 }
 
-/** `what: registered -> portolan`, then what to set. */
+/** Formats each difference as `what: registered -> portolan`, followed by its settings. */
 const told = ({ differences }: Comparison): string[][] =>
   differences.map(({ what, registered, portolan, set }) => [
     `${what}: ${registered || 'none'} -> ${portolan || 'none'}`,
@@ -38,7 +38,7 @@ const told = ({ differences }: Comparison): string[][] =>
   ]);
 
 describe('no difference', () => {
-  test('what registrator makes of usual containers', () => {
+  test('for the services that gliderlabs/registrator creates for typical containers', () => {
     const several = { name: 'db', image: 'acme/two', publish: { 80: ['1080'], 443: ['1443'], '53/udp': ['53'] } };
     const result = compared(
       [web, several],
@@ -52,7 +52,7 @@ describe('no difference', () => {
     expect(result).toEqual({ wanted: 4, same: 4, differences: [], others: [] });
   });
 
-  test('tags in another order, variables of checks in the metadata, an agent that does not tell types of checks', () => {
+  test('for reordered tags, check variables in the metadata, or an agent that omits check types', () => {
     const box = {
       ...web,
       env: ['SERVICE_TAGS=a,b', 'SERVICE_REGION=eu', 'SERVICE_CHECK_HTTP=/health', 'SERVICE_CHECK_INTERVAL=5s'],
@@ -65,7 +65,7 @@ describe('no difference', () => {
     expect(compared([box], [registered]).differences).toEqual([]);
   });
 
-  test('what another registrator of ours holds, with its marks and what it says of a paused container', () => {
+  test("for another Portolan registrator's ownership metadata and container state check", () => {
     const { definition } = map(web).services[0]!;
     const registered = held('reghost:web1:80', 'web', 8080, {
       meta: { ...definition.meta },
@@ -74,7 +74,7 @@ describe('no difference', () => {
     expect(compared([web], [registered]).differences).toEqual([]);
   });
 
-  test('services that no registrator made stay as they are', () => {
+  test('for services that no registrator created', () => {
     const others = [
       held('postgres', 'postgres', 5432),
       held('otherhost:gone:80', 'web', 80),
@@ -87,7 +87,7 @@ describe('no difference', () => {
   });
 });
 
-describe('one difference, with what keeps things as they are', () => {
+describe('one difference, with the settings that preserve the current value', () => {
   const cases: readonly (readonly [
     title: string,
     box: Box,
@@ -97,14 +97,14 @@ describe('one difference, with what keeps things as they are', () => {
   ])[] = [
     ['another name', web, { name: 'shop' }, [['name: shop -> web', 'SERVICE_NAME=shop']]],
     [
-      'a name with the port, where Portolan was told to leave it out',
+      'a name with a port suffix when naming is never',
       { ...web, publish: { 80: ['8080'], 443: ['8443'] }, labels: { SERVICE_443_IGNORE: '1' } },
       { name: 'web-80' },
       [['name: web-80 -> web', '-naming=compatible', 'SERVICE_NAME=web-80']],
       { naming: 'never' },
     ],
     [
-      'the name of the image, where Portolan was told to take that of compose',
+      'the image name when names come from Compose',
       { ...web, labels: { 'com.docker.compose.service': 'front' } },
       {},
       [['name: web -> front', '-name-from=image', 'SERVICE_NAME=web']],
@@ -117,7 +117,7 @@ describe('one difference, with what keeps things as they are', () => {
       [['address: 10.1.1.1 -> 10.99.0.10', '-ip=10.1.1.1', 'SERVICE_IP=10.1.1.1']],
     ],
     [
-      'another address than a label says',
+      'an address that differs from SERVICE_IP',
       { ...web, labels: { SERVICE_IP: '10.2.2.2' } },
       {},
       [['address: 10.99.0.10 -> 10.2.2.2', 'SERVICE_IP=10.99.0.10']],
@@ -136,7 +136,7 @@ describe('one difference, with what keeps things as they are', () => {
       [['address: 172.17.0.2:80 -> 10.99.0.10:8080', '-internal=true', 'SERVICE_INTERNAL=true']],
     ],
     [
-      'what the host publishes, where Portolan was told to register the container',
+      'the published address when -internal is set',
       web,
       {},
       [['address: 10.99.0.10:8080 -> 172.17.0.2:80', '-internal=false', 'SERVICE_INTERNAL=false']],
@@ -144,36 +144,36 @@ describe('one difference, with what keeps things as they are', () => {
     ],
     ['the port of an earlier run', web, { port: 32768 }, [['port: 32768 -> 8080']]],
     [
-      'one address, where the host has two',
+      'only an IPv4 address on a dual-stack host',
       web,
       {},
       [['IPv6 address: none -> 2001:db8::1', '-ip=10.99.0.10', 'SERVICE_IP=10.99.0.10']],
       { hostAddress: () => ({ ipv4: hostAddress, ipv6: '2001:db8::1', source: 'eth0' }) },
     ],
     [
-      'a tag too few',
+      'a missing tag',
       { ...web, labels: { SERVICE_TAGS: 'a,b' } },
       { tags: ['a'] },
       [['tag: none -> b', 'SERVICE_TAGS=a']],
     ],
-    ['a tag too many', web, { tags: ['x,y'] }, [['tag: x,y -> none', String.raw`SERVICE_TAGS=x\,y`]]],
-    ['a tag of a flag', web, {}, [['tag: none -> all', '-tags=']], { tags: 'all' }],
+    ['an extra tag', web, { tags: ['x,y'] }, [['tag: x,y -> none', String.raw`SERVICE_TAGS=x\,y`]]],
+    ['a tag from -tags', web, {}, [['tag: none -> all', '-tags=']], { tags: 'all' }],
     ['other metadata', web, { meta: { region: 'eu' } }, [['metadata region: eu -> none', 'SERVICE_REGION=eu']]],
     ['no metadata', { ...web, env: ['SERVICE_REGION=eu'] }, {}, [['metadata region: none -> eu']]],
     [
-      'a HEALTHCHECK that nobody registered',
+      'a HEALTHCHECK that is not registered',
       { ...web, health: 'healthy' },
       {},
       [['check: none -> ttl, Docker HEALTHCHECK', 'SERVICE_CHECK_HEALTH=false']],
     ],
     [
-      'a script check, where Portolan may run none',
+      'a script check when script checks are disabled',
       { ...web, env: ['SERVICE_CHECK_SCRIPT=true'] },
       { checks: new Map([['service:reghost:web1:80', check('script')]]) },
       [['check: none -> ttl, Check that does not run'], ['check: script -> none', '-script-checks=true']],
     ],
     [
-      'a check that nobody asked for',
+      'a check that no label defines',
       web,
       { checks: new Map([['service:reghost:web1:80', check('tcp')]]) },
       [['check: tcp -> none', 'SERVICE_80_CHECK_TCP=']],
@@ -188,20 +188,20 @@ describe('one difference, with what keeps things as they are', () => {
   });
 });
 
-describe('services of one side alone', () => {
-  test('a container that registrator missed', () => {
+describe('services that exist on only one side', () => {
+  test('a container that gliderlabs/registrator missed is reported', () => {
     const result = compared([web], []);
     expect(told(result)).toEqual([['service: none -> web at 10.99.0.10:8080', 'SERVICE_IGNORE=true']]);
     expect(result.same).toBe(0);
   });
 
-  test('only containers with a name: -explicit', () => {
+  test('-explicit is suggested if only named containers are registered', () => {
     const named = { name: 'named', publish: { 80: ['1'] }, labels: { SERVICE_NAME: 'shop' } };
     const [difference] = told(compared([web, named], [held('reghost:named:80', 'shop', 1)]));
     expect(difference).toEqual(['service: none -> web at 10.99.0.10:8080', '-explicit=true', 'SERVICE_IGNORE=true']);
   });
 
-  test('a port published twice, of which registrator has the last', () => {
+  test('a port that is published twice is reported if only the last binding is registered', () => {
     const result = compared([{ ...web, publish: { 80: ['9001', '9002'] } }], [held('reghost:web1:80', 'web', 9002)]);
     expect(result.differences.map(({ because }) => because)).toEqual([
       'the port is published several times; registrator registers one of them',
@@ -209,7 +209,7 @@ describe('services of one side alone', () => {
     ]);
   });
 
-  test('a ghost: -cleanup removes it', () => {
+  test('-cleanup is suggested for a stale service', () => {
     const ghost = held('reghost:gone:80', 'web', 8081);
     const registered = [held('reghost:web1:80', 'web', 8080), ghost];
     const [difference] = compared([web], registered).differences;
@@ -224,7 +224,7 @@ describe('services of one side alone', () => {
     expect(cleaned).toMatchObject({ because: expect.stringContaining('Portolan removes it'), set: [] });
   });
 
-  test('a port that Portolan leaves out, with its own reason', () => {
+  test('a port that Portolan skips is reported with the skip reason', () => {
     const local = { ...web, publish: { 80: ['127.0.0.1:9000'] } };
     const [difference] = compared(
       [local],
@@ -247,7 +247,7 @@ describe('services of one side alone', () => {
 describe('causes', () => {
   const second = { name: 'web2', image: 'acme/web:1', publish: { 80: ['8082'] } };
 
-  test('another host name is one difference, and the services are compared all the same', () => {
+  test('a different host name is one difference, and the services are still compared', () => {
     const result = compared([web, second], [held('3f2a:web1:80', 'web', 8080), held('3f2a:web2:80', 'shop', 8082)]);
     expect(told(result)).toEqual([
       ['host name: 3f2a -> reghost', '-hostname=3f2a'],
@@ -255,12 +255,12 @@ describe('causes', () => {
     ]);
   });
 
-  test('registered twice, by a registrator that was made anew', () => {
+  test('a duplicate from a recreated registrator is reported', () => {
     const result = compared([web], [held('reghost:web1:80', 'web', 8080), held('3f2a:web1:80', 'web', 8080)]);
     expect(result.differences).toMatchObject([{ service: '3f2a:web1:80', because: expect.stringContaining('twice') }]);
   });
 
-  test('what one flag settles is one cause for all services; a label is for one service', () => {
+  test('differences that one flag fixes share a cause, while label fixes are listed per service', () => {
     const at = { address: '10.1.1.1', tags: ['all'] };
     const { differences } = compared(
       [web, second],

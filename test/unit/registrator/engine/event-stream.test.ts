@@ -4,7 +4,7 @@ import { EngineFeed } from '../../../../src/registrator/engine/event-stream.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
-test('the end of a container is heard of, also from Podman 4.3, whose filter knows it only as `died`', async () => {
+test('a container exit is received from Podman 4.3, whose filter accepts only `died`', async () => {
   const heard: string[] = [];
   const stop = new AbortController();
   const engine: Pick<DockerEngine, 'events'> = {

@@ -1,4 +1,4 @@
-// Every function that templates have, and errors at start-up.
+// Tests every template function and the errors that are detected at startup.
 import { describe, expect, test } from 'vitest';
 import { validateRegistratorOptions } from '../../../../src/registrator/index.ts';
 import { parseTemplate, TemplateError } from '../../../../src/registrator/labels/go-template.ts';

@@ -1,4 +1,4 @@
-// Checks from variables and labels: each of registrator's, and those it does not have.
+// Tests the checks that variables and labels define, including those that gliderlabs/registrator does not support.
 import { describe, expect, test } from 'vitest';
 import type { CheckDefinition } from '../../../../src/model/index.ts';
 import type { FedCheck, Mapping, RegistratorOptions } from '../../../../src/registrator/index.ts';
@@ -29,7 +29,7 @@ describe('checks', () => {
     Partial<RegistratorOptions>?,
   ])[] = [
     ['CHECK_HTTP=/path', ['HTTP=/path'], http],
-    ['CHECK_HTTP without slash is joined with one', ['HTTP=path'], http],
+    ['CHECK_HTTP gets a leading slash if it has none', ['HTTP=path'], http],
     [
       'CHECK_TIMEOUT, CHECK_HTTP_METHOD',
       ['HTTP=/path', 'TIMEOUT=3s', 'HTTP_METHOD=head'],
@@ -76,10 +76,10 @@ describe('checks', () => {
     expect(checks(env, options)).toEqual([expected]);
   });
 
-  test('without one of the check kinds the others create no check', () => {
+  test('check options without a check kind create no check', () => {
     expect(checks(['INTERVAL=1s', 'TIMEOUT=1s', 'INITIAL_STATUS=passing'])).toEqual([]);
   });
-  test('every key has a port form', () => {
+  test('a check key can be scoped to a port', () => {
     expect(map({ publish, env: ['SERVICE_80_CHECK_HTTP=/path'] }).services[0]?.definition.checks).toEqual([http]);
   });
   test('a general SERVICE_CHECK_HTTP applies to every port of the container', () => {
@@ -92,7 +92,7 @@ describe('checks', () => {
   test('IPv6 is bracketed', () => {
     expect(checks(['TCP=1'], { ip: '2001:db8::1' })[0]?.tcp).toBe('[2001:db8::1]:8080');
   });
-  test('script checks off: no check runs, a warning on the service says why, and a note', () => {
+  test('if script checks are disabled, a warning check and a note explain why the check does not run', () => {
     const mapping = mapped(['SCRIPT=true']);
     expect(mapping.services[0]?.fed).toEqual([
       { checkId: `${id}:note`, status: 'warning', output: expect.stringContaining('enable_script_checks') },
@@ -101,7 +101,7 @@ describe('checks', () => {
     expect(mapping.notes[0]).toContain('enable_script_checks');
   });
   test.each(['INTERVAL=bogus', 'TIMEOUT=5', 'INITIAL_STATUS=up', 'HEADERS=nope'])(
-    'a bad %s never loses the service: a critical note takes the place of the check',
+    'an invalid %s replaces the check with a critical note and keeps the service',
     (bad) => {
       const mapping = mapped(['HTTP=/', bad]);
       expect(mapping.services[0]?.definition.checks).toMatchObject([{ id: `${id}:note`, status: 'critical' }]);
@@ -115,7 +115,7 @@ describe('the HEALTHCHECK mirror', () => {
   const mirror = (box: Box, options: Partial<RegistratorOptions> = {}): string | undefined =>
     map({ publish, ...box }, options).services[0]?.fed.map(({ status, output }) => `${status} ${output}`)[0];
 
-  test('starting, healthy, unhealthy with the last output', () => {
+  test('reflects the starting, healthy and unhealthy states with the last output', () => {
     expect(mirror({ health: 'starting' })).toContain('critical');
     expect(mirror({ health: 'starting' }, { healthStarting: 'passing' })).toContain('passing');
     expect(mirror({ health: 'starting', env: ['SERVICE_CHECK_HEALTH_STARTING=warning'] })).toContain('warning');
@@ -125,7 +125,7 @@ describe('the HEALTHCHECK mirror', () => {
     expect(mirror({ health: 'healthy' }, { healthcheck: false })).toBeUndefined();
     expect(mirror({ health: 'healthy', env: ['SERVICE_CHECK_HEALTH=false'] })).toBeUndefined();
   });
-  test('a long wait for the first probe says how long, and what makes the service found meanwhile', () => {
+  test('reports a long wait for the first probe and how to keep the service discoverable meanwhile', () => {
     const slow: Box = { health: 'starting', healthIntervalMs: 300_000 };
     expect(mirror(slow)).toContain('for the first time 5m0s after the start. SERVICE_CHECK_HEALTH_STARTING=passing');
     expect(mirror({ ...slow, env: ['SERVICE_CHECK_HEALTH_STARTING=passing'] })).toBe(
@@ -140,28 +140,28 @@ describe('the HEALTHCHECK mirror', () => {
     const wrong = map({ publish, ...slow, env: ['SERVICE_CHECK_HEALTH_STARTING=up'] });
     expect(wrong.notes).toEqual([expect.stringContaining('"up" is not passing, warning or critical')]);
   });
-  test('a status change is no change of the definition', () => {
+  test('does not change the definition when the status changes', () => {
     const definition = (health: 'healthy' | 'unhealthy'): unknown =>
       map({ publish, health }).services[0]!.definition.meta;
     expect(definition('healthy')).toEqual(definition('unhealthy'));
   });
-  test('a paused container says "unhealthy" and means nothing', () => {
+  test('ignores the "unhealthy" status of a paused container', () => {
     expect(map({ publish, health: 'unhealthy', paused: true }).services[0]?.fed[0]?.status).toBeUndefined();
   });
-  test('delay until healthy', () => {
+  test('can delay registration until the container is healthy', () => {
     expect(map({ publish, health: 'starting' }, { delayUntilHealthy: true }).services).toEqual([]);
     expect(
       map({ publish, health: 'unhealthy' }, { delayUntilHealthy: true }, { everHealthy: true }).services,
     ).toHaveLength(1);
     expect(map({ publish }, { delayUntilHealthy: true }).services).toHaveLength(1);
   });
-  test('what is fed stays below the output limit of agents', () => {
+  test("truncates its output below the agent's output limit", () => {
     const output = map({ publish, health: 'healthy', healthOutput: 'x'.repeat(4099) }).services[0]!.fed[0]!.output;
     expect(output.length).toBeLessThan(4096);
   });
 });
 
-describe('labels that are not understood are seen on the service', () => {
+describe('unrecognized labels cause a warning check on the service', () => {
   const fed = (...env: string[]): readonly FedCheck[] => map({ publish, env }).services[0]!.fed;
   test.each([
     [['SERVICE_CHECK_HTPP=/health'], 'warning', 'no such check or option of one; did you mean SERVICE_CHECK_HTTP?'],
@@ -177,18 +177,18 @@ describe('labels that are not understood are seen on the service', () => {
     expect(services[0]?.fed[0]?.output).toContain('did you mean portolan.check.interval?');
     expect(notes).toEqual([services[0]?.fed[0]?.output]);
   });
-  test('beside a HEALTHCHECK an unknown check costs nobody the service', () => {
+  test('an unknown check key does not make a healthy service critical', () => {
     const [service] = map({ publish, env: ['SERVICE_CHECK_HTPP=/'], health: 'healthy' }).services;
     expect(service?.fed.map(({ status }) => status)).toEqual(['warning', 'passing']);
   });
-  test('every known key is understood, and metadata is nobody’s error', () => {
+  test('known keys and metadata cause no warning', () => {
     const env = checkWords.map((word) => `SERVICE_CHECK_3_${word.toUpperCase()}=1`);
     const all = fed(...env, 'SERVICE_CHECK_HEADER_X_A=b', 'SERVICE_REGION=eu', 'SERVICE_TEMPLATE_META_A=b');
     expect(all.map(({ checkId }) => checkId)).not.toContain(`${id}:labels`);
   });
 });
 
-describe('labels close to ours get a note, and do what they did', () => {
+describe('labels that resemble registrator keys get a note and keep their effect', () => {
   const notes = (...env: string[]): readonly string[] => map({ publish, env }).notes;
   test.each([
     ['SERVIEC_NAME=x', 'env SERVIEC_NAME is not read; did you mean SERVICE_NAME?'],
@@ -212,14 +212,14 @@ describe('labels close to ours get a note, and do what they did', () => {
     'SERVICE_ZONE=a',
     'SERVICE_443_IGNORE=1',
     'service_name=x',
-  ])('%s is somebody else’s, or right', (entry) => {
+  ])('%s causes no note', (entry) => {
     expect(notes(entry)).toEqual([]);
   });
 });
 
-describe('beyond registrator', () => {
+describe('features that gliderlabs/registrator lacks', () => {
   const argv = (...env: string[]): readonly string[] | undefined => checks(env)[0]?.scriptArgs;
-  test('a shell when asked for or needed', () => {
+  test('a command runs in a shell if that is requested or needed', () => {
     expect(argv('EXEC=a "b c"')).toEqual(['a', 'b c']);
     expect(argv('DOCKER=a | b')).toEqual(['/bin/sh', '-c', 'a | b']);
     expect(argv('DOCKER=a | b', 'SHELL=false')).toEqual(['a', '|', 'b']);
@@ -228,7 +228,7 @@ describe('beyond registrator', () => {
     expect(checks(['DOCKER=a "b'])[0]?.id).toBe(`${id}:note`);
     expect(mapped(['DOCKER=a'], { execChecks: false }).notes[0]).toContain('commands in containers are off');
   });
-  test('words and quotes', () => {
+  test('commands are split into words with shell quoting rules', () => {
     expect(splitWords(String.raw`a 'b c' "d \"e\" \x" f\ g ''`)).toEqual(['a', 'b c', String.raw`d "e" \x`, 'f g', '']);
     expect(splitWords("a 'b")).toBeUndefined();
     expect([needsShell('a "b|c"'), needsShell("a '$b'"), needsShell('a "$b"'), needsShell('a > b')]).toEqual([
@@ -238,7 +238,7 @@ describe('beyond registrator', () => {
       true,
     ]);
   });
-  test('several checks, headers, body, TLS; false and 0 disable', () => {
+  test('multiple checks support headers, a body and TLS, and false or 0 disables a check', () => {
     const list = checks([
       '1_HTTP=/a',
       '1_HEADER_X_KEY=v',
@@ -268,7 +268,7 @@ describe('beyond registrator', () => {
     expect(checks(['TCP=1'], {}, udp)).toEqual([]);
     expect(map({ ...udp, env: ['SERVICE_53_CHECK_TCP=1'] }).services[0]?.definition.checks).toHaveLength(1);
   });
-  test('a port is asked in its own protocol', () => {
+  test('a general check applies only to ports of its protocol', () => {
     const dns: Box = { publish: { '53/udp': ['53'], '53/tcp': ['53'] } };
     const { services } = map({ ...dns, env: ['SERVICE_CHECK_TCP=1', 'SERVICE_CHECK_UDP=1'] });
     const asked = services.map(({ definition }) => definition.checks?.map(({ tcp, udp }) => ({ tcp, udp })));
@@ -278,7 +278,7 @@ describe('beyond registrator', () => {
     const [service] = map({ publish, env: ['SERVICE_CHECK_UDP=1'] }).services;
     expect(service?.definition.checks).toEqual([]);
   });
-  test('check target', () => {
+  test('checkTarget selects the address that a check connects to', () => {
     expect(checks(['TCP=1'], { checkTarget: 'container' })[0]?.tcp).toBe('172.17.0.2:80');
     expect(checks(['TCP=1'], { checkTarget: 'loopback' })[0]?.tcp).toBe('127.0.0.1:8080');
   });
@@ -291,6 +291,6 @@ test.each([
   ['SERVICE_CHECK_HTTP="/health"', { checks: [{ http: `http://${at}/health` }] }],
   ['SERVICE_IGNORE="false"', {}],
   ['SERVICE_REGION=the "new" one', { meta: { region: 'the "new" one' } }],
-])('quotes that a shell would have taken away are no part of a value: %s', (env, expected) => {
+])('quotes around a whole value are removed: %s', (env, expected) => {
   expect(map({ publish, env: [env] }).services[0]?.definition).toMatchObject(expected);
 });

@@ -1,4 +1,4 @@
-// From variables and labels to names, IDs, tags and Meta.
+// Tests how variables and labels determine names, IDs, tags and metadata.
 import { describe, expect, test } from 'vitest';
 import {
   ownershipOf,
@@ -17,7 +17,7 @@ const names = (box: Box, options: Partial<RegistratorOptions> = {}): string[] =>
   map(box, options).services.map(({ definition }) => definition.name);
 const ids = (box: Box, options: Partial<RegistratorOptions> = {}): string[] =>
   map(box, options).services.map(({ id }) => id);
-/** Meta of the first service without our mark. */
+/** Returns the metadata of the first service without the ownership keys. */
 function meta(box: Box, options: Partial<RegistratorOptions> = {}): Record<string, string> {
   const own = new Set<string>(Object.values(metaKeys));
   const all = map(box, options).services[0]?.definition.meta ?? {};
@@ -39,11 +39,11 @@ describe('reading the variables', () => {
     expect(names({ publish, env: ['SERVICE_80_NAME=port', 'SERVICE_NAME=general'] })).toEqual(['port']);
     expect(names({ publish, env: ['SERVICE_80_NAME=port'], labels: { SERVICE_NAME: 'general' } })).toEqual(['port']);
   });
-  test('the later entry wins, and labels beat environment', () => {
+  test('a later entry overrides an earlier one, and labels override the environment', () => {
     expect(names({ publish, env: ['SERVICE_NAME=a', 'SERVICE_NAME=b'] })).toEqual(['b']);
     expect(names({ publish, env: ['SERVICE_NAME=a'], labels: { SERVICE_NAME: 'label' } })).toEqual(['label']);
   });
-  test('colliding labels never resolve at random: capitals win', () => {
+  test('labels that differ only in case resolve deterministically to the upper-case one', () => {
     expect(names({ publish, labels: { SERVICE_Name: 'a', SERVICE_NAME: 'b' } })).toEqual(['b']);
     expect(names({ publish, labels: { SERVICE_NAME: 'b', SERVICE_Name: 'a' } })).toEqual(['b']);
   });
@@ -51,32 +51,32 @@ describe('reading the variables', () => {
     const box = { publish: { '53/tcp': ['53'], '53/udp': ['53'] }, env: ['SERVICE_53_NAME=dns'] };
     expect(names(box)).toEqual(['dns', 'dns']);
   });
-  test('NAME: empty string = not set', () => {
+  test('an empty NAME counts as unset', () => {
     expect(names({ publish, env: ['SERVICE_NAME='] })).toEqual(['one']);
   });
-  test('ID: replaces the whole ID, including the :udp suffix', () => {
+  test('ID replaces the whole ID, including the :udp suffix', () => {
     expect(ids({ publish: { '53/udp': ['53'] }, env: ['SERVICE_ID=x'] })).toEqual(['x']);
   });
-  test('ID: general on a two-port container: the lowest port has it, the other its own, with a note', () => {
+  test('a general ID goes to the lowest port, and the other port gets its default ID and a note', () => {
     const mapping = map({ publish: both, env: ['SERVICE_ID=x'] });
     expect(mapping.services.map(({ id }) => id)).toEqual(['x', 'reghost:w1:443']);
     expect(mapping.notes[0]).toContain('SERVICE_443_ID');
   });
-  test('TAGS: port-specific replaces general, no merge', () => {
+  test('port-specific TAGS replace the general TAGS', () => {
     const { services } = map({ publish: both, env: ['SERVICE_TAGS=a,b', 'SERVICE_80_TAGS=c'] });
     expect(services.map(({ definition }) => definition.tags)).toEqual([['c'], ['a', 'b']]);
   });
-  test.each(['1', 'true', 'false', '0'])('IGNORE=%s ignores', (value) => {
+  test.each(['1', 'true', 'false', '0'])('IGNORE=%s skips the port', (value) => {
     const mapping = map({ publish, env: [`SERVICE_IGNORE=${value}`] });
     expect(mapping.services).toEqual([]);
     expect(mapping.skipped[0]?.reason).toBe('ignored by env SERVICE_IGNORE');
     expect(mapping.notes.length).toBe(value === 'false' || value === '0' ? 1 : 0);
   });
-  test('IGNORE: an empty value does not ignore, and leaves nothing in the metadata', () => {
+  test('an empty IGNORE does not skip the port or become metadata', () => {
     expect(names({ publish, env: ['SERVICE_IGNORE='] })).toEqual(['one']);
     expect(meta({ publish, env: ['SERVICE_IGNORE='] })).toEqual({});
   });
-  test('anything else: service metadata, key lower-cased, value may contain =', () => {
+  test('any other variable becomes metadata with a lower-case key, and its value may contain =', () => {
     expect(meta({ publish, env: ['SERVICE_REGION=us2', 'SERVICE_80_Eq=a=b'] })).toEqual({ region: 'us2', eq: 'a=b' });
   });
   test('CHECK_* is not copied to Meta', () => {
@@ -84,7 +84,7 @@ describe('reading the variables', () => {
   });
 });
 
-describe("Consul's limits on Meta: the pair is mended or dropped, the service stays", () => {
+describe("metadata that exceeds Consul's limits is corrected or dropped, and the service is kept", () => {
   const many = Object.fromEntries(
     Array.from({ length: 80 }, (_, i) => [`SERVICE_K${String(i).padStart(2, '0')}`, 'v']),
   );
@@ -94,7 +94,7 @@ describe("Consul's limits on Meta: the pair is mended or dropped, the service st
     ['key longer than 128', { env: [`SERVICE_${'K'.repeat(129)}=1`] }, {}],
     ['value longer than 512', { env: [`SERVICE_LONG=${'é'.repeat(300)}`] }, { long: 'é'.repeat(256) }],
     ['key starting consul-', { env: ['SERVICE_CONSUL-X=1'] }, {}],
-    ['a key of our mark', { env: ['SERVICE_PORTOLAN-CONTAINER=1'] }, {}],
+    ['a reserved ownership key', { env: ['SERVICE_PORTOLAN-CONTAINER=1'] }, {}],
   ];
   test.each(rows)('%s', (_, box, expected) => {
     const mapping = map({ publish, ...box });
@@ -128,17 +128,17 @@ describe('name and ID', () => {
     expect(ids({ name: 'web', publish })).toEqual(['reghost:web:80']);
     expect(ids({ name: 'web', publish: { '53/udp': ['53'] } })).toEqual(['reghost:web:53:udp']);
   });
-  test('a port-specific name takes no suffix, a general one does in a group', () => {
+  test('with several ports, a general name gets a port suffix and a port-specific name does not', () => {
     expect(names({ publish: both, env: ['SERVICE_80_NAME=web', 'SERVICE_NAME=all'] })).toEqual(['web', 'all-443']);
   });
-  test('-explicit: only ports with a name', () => {
+  test('-explicit registers only ports that have a name', () => {
     expect(names({ publish: both, env: ['SERVICE_80_NAME=web'] }, { explicit: true })).toEqual(['web']);
     expect(names({ publish, env: ['SERVICE_NAME=web'] }, { explicit: true })).toEqual(['web']);
     expect(names({ publish }, { explicit: true })).toEqual([]);
   });
 });
 
-describe('names and tags that DNS cannot carry are registered, with a warning', () => {
+describe('names and tags that are invalid in DNS are registered with a warning', () => {
   test.each([
     ['api.v2.example', 'it has a dot'],
     ['5"disk', 'it has the character'],
@@ -166,7 +166,7 @@ describe('tags', () => {
   ])('%s', (text, expected) => {
     expect(splitTags(text)).toEqual(expected);
   });
-  test('service tags, then -tags, then udp, in written order', () => {
+  test('tags are ordered as service tags, -tags and udp, each in written order', () => {
     const { services } = map({ publish: { '53/udp': ['53'] }, env: ['SERVICE_TAGS=b,a'] }, { tags: 'z,y' });
     expect(services[0]?.definition.tags).toEqual(['b', 'a', 'z', 'y', 'udp']);
   });
@@ -176,8 +176,8 @@ describe('tags', () => {
   });
 });
 
-describe('beyond registrator', () => {
-  test('the dotted namespace has the same keys, and its booleans parse', () => {
+describe('features that gliderlabs/registrator lacks', () => {
+  test('dotted labels support the same keys and parse booleans', () => {
     expect(names({ publish, labels: { 'portolan.name': 'a' } })).toEqual(['a']);
     expect(names({ publish, labels: { 'portolan.80.name': 'p', 'portolan.name': 'a' } })).toEqual(['p']);
     expect(names({ publish, labels: { 'disco.name': 'a' } }, { namespace: 'disco' })).toEqual(['a']);
@@ -191,7 +191,7 @@ describe('beyond registrator', () => {
       intervalMs: 5000,
     });
   });
-  test('protocol-specific keys, ranges, several names, aliases', () => {
+  test('protocol-specific keys, ranges, multiple names and aliases are supported', () => {
     const dns = { publish: { '53/tcp': ['53'], '53/udp': ['53'] } };
     expect(names({ ...dns, env: ['SERVICE_53_UDP_NAME=u', 'SERVICE_53_NAME=t'] })).toEqual(['t', 'u']);
     const range = { publish: { '80': ['80'], '10000': ['10000'], '10001': ['10001'] } };
@@ -205,14 +205,14 @@ describe('beyond registrator', () => {
       { id: 'service:reghost:w1:80:db', name: 'Alias of reghost:w1:80', aliasService: 'reghost:w1:80' },
     ]);
   });
-  test('naming policies', () => {
+  test('the naming policy controls the port suffix', () => {
     const ignored = { publish: both, env: ['SERVICE_443_IGNORE=1'] };
     expect(names(ignored, { naming: 'compatible' })).toEqual(['one-80']);
     expect(names(ignored, { naming: 'when-needed' })).toEqual(['one']);
     expect(names({ publish: both }, { naming: 'never' })).toEqual(['one', 'one']);
     expect(names({ publish }, { naming: 'always' })).toEqual(['one-80']);
   });
-  test('default name from compose, swarm, ECS labels', () => {
+  test('the default name can come from Compose, swarm or ECS labels', () => {
     const labels = { 'com.docker.compose.service': 'web', 'com.amazonaws.ecs.container-name': 'ecs' };
     expect(names({ publish, labels })).toEqual(['one']);
     expect(names({ publish, labels }, { nameFrom: ['swarm', 'compose', 'image'] })).toEqual(['web']);
@@ -223,7 +223,7 @@ describe('beyond registrator', () => {
       { name: '-name-from', key: 'registrator.name_from', value: 'compose' },
     ]);
   });
-  test('templates for tags and Meta, in flags and per container; a bad one per container is left out', () => {
+  test('tag and metadata templates work in flags and labels, and an invalid label template is skipped', () => {
     const options = { meta: { zone: '{{mIndex "zone" .Portolan.Host}}' }, hostMeta: { zone: 'z1' }, envAllow: ['A'] };
     const env = [
       'A=1',
@@ -238,7 +238,7 @@ describe('beyond registrator', () => {
     expect(bad.services).toHaveLength(1);
     expect(bad.notes[0]).toContain('env SERVICE_TEMPLATE_TAGS');
   });
-  test('automatic Meta', () => {
+  test('autoMeta adds container and image metadata', () => {
     expect(meta({ publish, image: 'acme/one:2' }, { autoMeta: true })).toEqual({
       'container-id': idOf('w1').slice(0, 12),
       'container-name': 'w1',
@@ -247,7 +247,7 @@ describe('beyond registrator', () => {
       'engine-host': 'reghost',
     });
   });
-  test('tag override, weights, token by name', () => {
+  test('labels set the tag override, the weights and a named token', () => {
     const env = [
       'SERVICE_ENABLE_TAG_OVERRIDE=true',
       'SERVICE_WEIGHTS_PASSING=5',
@@ -265,7 +265,7 @@ describe('beyond registrator', () => {
     const odd = map({ publish, env: ['SERVICE_TOKEN=constructor'] });
     expect(odd.services[0]?.definition).not.toHaveProperty('token');
   });
-  test('name patterns, label selector, own container, orchestration images', () => {
+  test("name patterns, label selectors, the agent's container and orchestration images filter containers", () => {
     const box = { name: 'web-1', publish, labels: { team: 'a' } };
     expect(names(box, { include: ['web-*'] })).toHaveLength(1);
     expect(names(box, { include: ['db-*'] })).toEqual([]);
@@ -301,15 +301,18 @@ describe('label selectors', () => {
     expect(chosen(term)).toBe(expected);
     expect(validateRegistratorOptions(optionsOf({ labelSelector: [term] }))).toEqual([]);
   });
-  test.each(['', 'a b', '!a!=b', 'a in b', 'a in (b', '=a'])('%j is refused, with the forms there are', (term) => {
-    expect(validateRegistratorOptions(optionsOf({ labelSelector: [term] }))[0]).toContain('key in (a,b)');
-  });
-  test('commas separate terms, but not inside parentheses; in a flag a value may hold one', () => {
+  test.each(['', 'a b', '!a!=b', 'a in b', 'a in (b', '=a'])(
+    '%j is rejected with a list of the valid forms',
+    (term) => {
+      expect(validateRegistratorOptions(optionsOf({ labelSelector: [term] }))[0]).toContain('key in (a,b)');
+    },
+  );
+  test("commas separate terms, except inside parentheses or in a flag's label value", () => {
     expect(splitSelector('a=1, !b,c in (x,y),d')).toEqual(['a=1', '!b', 'c in (x,y)', 'd']);
     expect(splitSelectorFlag('a=1,b!=2,c in (x,y),!d')).toEqual(['a=1', 'b!=2', 'c in (x,y)', '!d']);
     expect(splitSelectorFlag('a=x,y')).toEqual(['a=x,y']);
   });
-  test('what a refused container needs', () => {
+  test('the hint for a filtered container names the label to change', () => {
     const { skipped } = map({ publish, labels }, { labelSelector: ['tier in (web,api)'] });
     expect(skipped).toMatchObject([{ hint: 'set the label tier=web', set: [{ name: 'tier', value: 'web' }] }]);
     expect(map({ publish, labels }, { labelSelector: ['!team=a'] }).skipped).toMatchObject([
@@ -319,7 +322,7 @@ describe('label selectors', () => {
 });
 
 describe('ownership', () => {
-  test('the mark names engine, container and port, and its digest follows the whole definition', () => {
+  test('the ownership metadata names the engine, container and port, and its digest covers the whole definition', () => {
     const digest = (env: string[]): string => {
       const owner = ownershipOf({ meta: map({ publish, env }).services[0]!.definition.meta! })!;
       expect(owner).toMatchObject({ engine: 'ENGINE', container: idOf('w1'), port: '80/tcp' });
@@ -328,7 +331,7 @@ describe('ownership', () => {
     expect(digest(['SERVICE_CHECK_TCP=1'])).toBe(digest(['SERVICE_CHECK_TCP=1']));
     expect(digest(['SERVICE_CHECK_TCP=1'])).not.toBe(digest(['SERVICE_CHECK_TCP=1', 'SERVICE_CHECK_INTERVAL=3s']));
   });
-  test('leftovers of the reference program by ID pattern and own host name', () => {
+  test('gliderlabs/registrator leftovers are recognized by their ID format and host name', () => {
     const rows: readonly (readonly [string, string | undefined])[] = [
       ['reghost:keep:80', 'keep'],
       ['reghost:keep:53:udp', 'keep'],

@@ -1,5 +1,5 @@
-// Which ports become services, and at which address: a case for every way to publish. Where registrator does otherwise,
-// the title says so.
+// Tests which ports become services and at which address, for every way to publish a port. The titles mention
+// differences from gliderlabs/registrator.
 import { describe, expect, test } from 'vitest';
 import type { NetworkInspect } from '../../../../src/interfaces/index.ts';
 import type { HostAddress, RegistratorOptions } from '../../../../src/registrator/index.ts';
@@ -21,23 +21,23 @@ describe('which ports become services', () => {
   }
   const rows: readonly Row[] = [
     {
-      title: 'two published ports: two services, names suffixed',
+      title: 'two published ports become two services with suffixed names',
       box: { ...two, publish: { '80': ['8080'], '443': ['8443'] } },
       expected: [`two-80 ${hostAddress}:8080`, `two-443 ${hostAddress}:8443`],
       ids: ['reghost:w1:80', 'reghost:w1:443'],
     },
     {
-      title: 'one of two exposed ports published: one service, no suffix',
+      title: 'one published port of two exposed ports becomes one service without a suffix',
       box: { ...two, publish: { '80': ['8080'] } },
       expected: [`two ${hostAddress}:8080`],
     },
     {
-      title: 'published and other ports IGNOREd: suffix stays: two-80',
+      title: 'the name keeps its suffix if the other published port is ignored',
       box: { ...two, publish: { '80': ['8080'], '443': ['8443'] }, env: ['SERVICE_443_IGNORE=1'] },
       expected: [`two-80 ${hostAddress}:8080`],
     },
     {
-      title: '-p 9001:80 -p 9002:80: two services, the dropped second binding is a defect',
+      title: '-p 9001:80 -p 9002:80 becomes two services, while gliderlabs/registrator drops one binding',
       box: { publish: { '80': ['9002', '9001'] } },
       expected: [`one ${hostAddress}:9001`, `one ${hostAddress}:9002`],
       ids: ['reghost:w1:80', 'reghost:w1:80:9002'],
@@ -58,7 +58,7 @@ describe('which ports become services', () => {
       tags: [[], ['udp']],
     },
     {
-      title: '-P: as published, random host ports',
+      title: '-P registers the random host ports',
       box: { ...two, publish: { '80': ['32768'], '443': ['32769'] } },
       expected: [`two-80 ${hostAddress}:32768`, `two-443 ${hostAddress}:32769`],
     },
@@ -74,7 +74,7 @@ describe('which ports become services', () => {
     },
     { title: 'host network, no EXPOSE, no -p: ignored', box: { mode: 'host' }, expected: [] },
     {
-      title: 'network none, EXPOSE 80: skipped, the empty address is a defect',
+      title: 'network none with EXPOSE 80 is skipped, while gliderlabs/registrator registers an empty address',
       box: { mode: 'none', expose: ['80'] },
       expected: [],
     },
@@ -110,7 +110,7 @@ describe('which ports become services', () => {
     ]);
   });
 
-  test('what is left out says why and what to set', () => {
+  test('a skipped port has a reason and suggested settings', () => {
     expect(map({ expose: ['80'] }).skipped).toEqual([
       {
         port: '80/tcp',
@@ -132,7 +132,7 @@ describe('which ports become services', () => {
     expect(map({}).skipped[0]?.reason).toBe('no exposed or published ports');
   });
 
-  test('what changes one port of several leaves the others alone', () => {
+  test('suggested settings are scoped to one port if the container has several', () => {
     const [published, hidden] = [map({ ...two, publish: { '80': ['8080'] } })].flatMap((each) => [
       each.services[0]!.decisions.find(({ what }) => what === 'name')?.set,
       each.skipped[0]?.set.map(({ name }) => name),
@@ -143,7 +143,7 @@ describe('which ports become services', () => {
     expect(first?.decisions[0]?.set).toEqual([{ what: 'label', name: 'SERVICE_80_NAME', value: 'two-80' }]);
   });
 
-  test('an unpublished port that is ignored on purpose is told as that', () => {
+  test('an ignored unpublished port is reported as intentionally skipped', () => {
     const [skipped] = map({ expose: ['80'], env: ['SERVICE_IGNORE=yes'] }).skipped;
     expect(skipped).toMatchObject({ reason: 'ignored by env SERVICE_IGNORE', meant: true });
   });
@@ -154,7 +154,7 @@ describe('address and port by network mode', () => {
     readonly title: string;
     readonly box: Box;
     readonly owner?: Box;
-    /** With no option, with `-ip 1.2.3.4`, with `-internal`; null = not registered. */
+    /** The expected endpoint without options, with `-ip 1.2.3.4` and with `-internal`. Null means not registered. */
     readonly plain: string | null;
     readonly ip: string | null;
     readonly internal: string | null;
@@ -197,7 +197,7 @@ describe('address and port by network mode', () => {
       internal: '172.17.0.2:80',
     },
     {
-      title: '-p [::]:8088:80 (never registers ::; nobody answers there over IPv4)',
+      title: '-p [::]:8088:80 (never registered as ::, and unreachable over IPv4)',
       box: { publish: { '80': ['[::]:8088'] } },
       plain: null,
       ip: '1.2.3.4:8088',
@@ -303,8 +303,8 @@ describe('address and port by network mode', () => {
   });
 });
 
-describe('which address', () => {
-  test('loopback is registered on request; nothing else ever is', () => {
+describe('address selection', () => {
+  test('a loopback binding is registered only on request, and a loopback host address never is', () => {
     const box: Box = { publish: { '80': ['127.0.0.1:9000'] } };
     expect(places(map(box, { loopback: true, ip: '1.2.3.4' }))).toEqual(['one 127.0.0.1:9000']);
     const unknown = map({ publish: { '80': ['8080'] } }, { hostAddress: () => ({ ipv4: '127.0.0.1', source: 'x' }) });
@@ -312,7 +312,7 @@ describe('which address', () => {
     expect(unknown.skipped[0]?.hint).toBe('set -advertise (agent) or -ip');
   });
 
-  test('SERVICE_IP and SERVICE_<port>_IP win over -ip; an unspecified one is passed over', () => {
+  test('SERVICE_IP and SERVICE_<port>_IP override -ip, and a wildcard address is ignored', () => {
     const publish = { '80': ['8080'], '81': ['8081'] };
     const env = ['SERVICE_IP=9.9.9.9', 'SERVICE_81_IP=8.8.8.8'];
     expect(places(map({ publish, env }, { ip: '1.2.3.4' }))).toEqual(['one-80 9.9.9.9:8080', 'one-81 8.8.8.8:8081']);
@@ -321,7 +321,7 @@ describe('which address', () => {
     expect(bad.notes.join()).toContain('env SERVICE_IP');
   });
 
-  test('-useIpFromLabel: the label is the address, a mask is cut, the port stays; missing label: one note', () => {
+  test('-useIpFromLabel takes the address from the label without its mask, and adds a note if the label is missing', () => {
     const publish = { '80': ['8080'] };
     const options = { useIpFromLabel: 'ip', ip: '1.2.3.4' };
     expect(places(map({ publish, labels: { ip: '10.1.2.3/24' } }, options))).toEqual(['one 10.1.2.3:8080']);
@@ -330,7 +330,7 @@ describe('which address', () => {
     expect(missing.notes).toHaveLength(1);
   });
 
-  test('SERVICE_NETWORK, then -network, then the only one, the mode, the lowest name', () => {
+  test('the network is chosen by SERVICE_NETWORK, then -network, then the lowest name', () => {
     const networks = { b: '10.0.0.2', c: '10.0.0.3', a: '10.0.0.1' };
     const at = (env: string[], given: Partial<RegistratorOptions> = {}): string | undefined =>
       map({ expose: ['80'], mode: 'x', networks, env, runtime: { '80/tcp': null } }, { internal: true, ...given })
@@ -350,13 +350,13 @@ describe('which address', () => {
     ]);
   });
 
-  test('waits for the owner of its network', () => {
+  test('a container waits for its network owner', () => {
     const box: Box = { mode: 'container:abc', expose: ['80'] };
     expect(map(box).skipped[0]?.reason).toContain('waits for the container abc');
     expect(map(box, {}, { owner: { name: 'o', running: false } }).skipped[0]?.reason).toContain('is not running');
   });
 
-  test('one publish of two families is one service, also with different random ports', () => {
+  test('the IPv4 and IPv6 bindings of a port form one service, even with different random ports', () => {
     const wild = (ip: string, port: string): { HostIp: string; HostPort: string } => ({ HostIp: ip, HostPort: port });
     expect(pairBindings([wild('0.0.0.0', '1'), wild('::', '1')])).toHaveLength(1);
     expect(pairBindings([wild('0.0.0.0', '49153'), wild('::', '49154')])).toHaveLength(1);
@@ -368,7 +368,7 @@ describe('which address', () => {
     expect(pairBindings([wild('0.0.0.0', '')])).toEqual([]);
   });
 
-  test('both families known fill lan_ipv4 and lan_ipv6', () => {
+  test('a dual-stack host address sets lan_ipv4 and lan_ipv6', () => {
     const hostAddress = (): { ipv4: string; ipv6: string; source: string } => ({
       ipv4: '1.1.1.1',
       ipv6: '2001:db8::1',
@@ -381,14 +381,14 @@ describe('which address', () => {
     });
   });
 
-  test('on Podman an unpublished port is absent from the runtime map and is no LAN address', () => {
+  test('on Podman, a port that is missing from the runtime map does not imply a LAN address', () => {
     const box: Box = { mode: 'n1', expose: ['80'], runtime: {} };
     expect(map(box, {}, { podman: true }).services).toEqual([]);
     const podmanWild: Box = { expose: ['80'], runtime: { '80/tcp': [{ HostIp: '', HostPort: '8080' }] } };
     expect(places(map(podmanWild, {}, { podman: true }))).toEqual([`one ${hostAddress}:8080`]);
   });
 
-  test('services without ports', () => {
+  test('services can be registered without a port', () => {
     expect(places(map({ env: ['SERVICE_REGISTER=true'] }))).toEqual([`one ${hostAddress}:0`]);
     expect(places(map({ env: ['SERVICE_PORT=0'] }))).toEqual([`one ${hostAddress}:0`]);
     expect(places(map({ env: ['SERVICE_PORT=9100', 'SERVICE_NAME=m'] }, { internal: true }))).toEqual([
@@ -398,7 +398,7 @@ describe('which address', () => {
   });
 });
 
-describe('one port, however it is written', () => {
+describe('port notations', () => {
   test.each([
     ['5433', [5433]],
     ['5433/tcp', [5433]],
@@ -418,24 +418,24 @@ describe('one port, however it is written', () => {
     return { exposeAsWritten: expose, runtime: runtime ?? {}, env: ['SERVICE_NAME=only'], ...more };
   };
 
-  test("compose's expose is one port, and the name has no suffix", () => {
+  test('a Compose expose entry is one port, so the name has no suffix', () => {
     const box = compose(['5433'], { '5433/tcp': null });
     expect(places(map(box, { internal: true }))).toEqual(['only 172.17.0.2:5433']);
     expect(map(box).skipped).toHaveLength(1);
   });
 
-  test('expose and ports of the same port', () => {
+  test('a port that is both exposed and published is one service', () => {
     const box = compose(['5432', '5432/tcp'], { '5432/tcp': [{ HostIp: '0.0.0.0', HostPort: '21200' }] });
     expect(places(map(box))).toEqual([`only ${hostAddress}:21200`]);
     expect(map(box).skipped).toEqual([]);
     expect(places(map(box, { internal: true }))).toEqual(['only 172.17.0.2:5432']);
   });
 
-  test('expose beside EXPOSE on the host network', () => {
+  test('expose and EXPOSE of the same port are one service on the host network', () => {
     expect(places(map(compose(['8080', '8080/tcp'], {}, { mode: 'host' })))).toEqual([`only ${hostAddress}:8080`]);
   });
 
-  test('a range that the engine makes port 0 of', () => {
+  test('a range is expanded even though the engine reports it as port 0', () => {
     expect(places(map(compose(['7000-7002'], { '0/tcp': null }), { internal: true }))).toEqual([
       'only-7000 172.17.0.2:7000',
       'only-7001 172.17.0.2:7001',
@@ -443,7 +443,7 @@ describe('one port, however it is written', () => {
     ]);
   });
 
-  test('ten thousand exposed ports are left out in one sentence', () => {
+  test('ten thousand skipped ports are reported as one range', () => {
     const box: Box = { exposeAsWritten: ['10000-19999/udp', '80/tcp'], runtime: { '0/udp': null } };
     const { skipped } = map(box);
     expect(skipped.map(({ port }) => port)).toEqual(['80/tcp', '10000-19999/udp']);
@@ -456,7 +456,7 @@ describe('one port, however it is written', () => {
     expect(map({ ...box, env }, { internal: true }).services).toHaveLength(1);
   });
 
-  test('-p on the host network: only what it names is registered, under the name it had', () => {
+  test('with -p on the host network, only that port is registered, and its name keeps the suffix', () => {
     const box: Box = { mode: 'host', expose: ['8080'], publish: { '21612': ['21612'] }, env: ['SERVICE_NAME=h'] };
     const mapping = map(box);
     expect(places(mapping)).toEqual([`h-21612 ${hostAddress}:21612`]);
@@ -465,11 +465,11 @@ describe('one port, however it is written', () => {
   });
 });
 
-describe('SERVICE_PORT leads to the port that answers, or says why not', () => {
+describe('SERVICE_PORT', () => {
   const owner: Box = { name: 'vpn', publish: { '9100': ['21606'], '9200': ['21607'] } };
   const side: Box = { name: 'side', mode: 'container:vpn', env: ['SERVICE_PORT=9100'] };
 
-  test("a sidecar: the owner's published port", () => {
+  test('a sidecar uses the port that its network owner publishes', () => {
     const mapping = map(side, {}, { owner });
     expect(places(mapping)).toEqual([`one ${hostAddress}:21606`]);
     expect(mapping.services[0]?.id).toBe('reghost:side:9100');
@@ -480,7 +480,7 @@ describe('SERVICE_PORT leads to the port that answers, or says why not', () => {
     expect(places(map(side, { internal: true }, { owner }))).toEqual(['one 172.17.0.2:9100']);
   });
 
-  test('a sidecar whose port its owner does not publish: what to do, in words the engine accepts', () => {
+  test('a sidecar with an unpublished port gets a hint to publish it on the network owner', () => {
     const { services, skipped } = map({ ...side, env: ['SERVICE_PORT=9300'] }, {}, { owner });
     expect(services).toEqual([]);
     expect(skipped).toMatchObject([
@@ -493,26 +493,26 @@ describe('SERVICE_PORT leads to the port that answers, or says why not', () => {
     expect(skipped[0]?.set[0]).toMatchObject({ what: 'port', name: '9300/tcp', container: 'vpn' });
   });
 
-  test('a sidecar without any port is told which ones its owner publishes', () => {
+  test("a sidecar without ports gets a hint that lists the network owner's published ports", () => {
     const [skipped] = map({ ...side, env: [] }, {}, { owner }).skipped;
     expect(skipped?.hint).toContain('published by vpn, whose network it uses: 9100/tcp, 9200/tcp');
     expect(skipped?.hint).not.toContain('-p');
   });
 
-  test('not published: left out', () => {
+  test('an unpublished port is skipped', () => {
     const { services, skipped } = map({ env: ['SERVICE_PORT=9100', 'SERVICE_REGISTER=true'] });
     expect(services).toEqual([]);
     expect(skipped).toMatchObject([{ port: '9100/tcp', reason: 'not published on the host' }]);
   });
 
-  test('not published, but with an address that somebody gives', () => {
+  test('an unpublished port is registered if SERVICE_IP provides an address', () => {
     const env = ['SERVICE_PORT=9100', 'SERVICE_IP=192.0.2.7'];
     expect(places(map({ env }))).toEqual(['one 192.0.2.7:9100']);
     expect(places(map({ env, expose: ['80'] }))).toEqual(['one 192.0.2.7:9100']);
     expect(places(map({ env, mode: 'none' }))).toEqual(['one 192.0.2.7:9100']);
   });
 
-  test('on the host network it wins over EXPOSE', () => {
+  test('it overrides EXPOSE on the host network', () => {
     const mapping = map({ mode: 'host', expose: ['8080'], env: ['SERVICE_PORT=21303'] });
     expect(places(mapping)).toEqual([`one ${hostAddress}:21303`]);
     expect(mapping.skipped).toMatchObject([
@@ -526,13 +526,13 @@ describe('SERVICE_PORT leads to the port that answers, or says why not', () => {
     expect(places(map(named))).toEqual([`tls ${hostAddress}:443`, `one-8080 ${hostAddress}:8080`]);
   });
 
-  test('of several exposed ports a label picks one; a variable may be the program’s own', () => {
+  test('a label selects one of several exposed ports, but an environment variable does not', () => {
     const box: Box = { mode: 'host', expose: ['80', '443'] };
     expect(places(map({ ...box, labels: { SERVICE_PORT: '443' } }))).toEqual([`one-443 ${hostAddress}:443`]);
     expect(places(map({ ...box, env: ['SERVICE_PORT=443'] }))).toHaveLength(2);
   });
 
-  test('with container addresses and in the network of another, a label beats EXPOSE and a variable does not', () => {
+  test('with -internal or a shared network, a label overrides EXPOSE and an environment variable does not', () => {
     const joined: Box = { mode: 'container:vpn', expose: ['9200'] };
     for (const [box, options, at] of [
       [{ expose: ['80'] }, { internal: true }, ['one 172.17.0.2:9100', 'one 172.17.0.2:80']],
@@ -545,7 +545,7 @@ describe('SERVICE_PORT leads to the port that answers, or says why not', () => {
     }
   });
 
-  test('beside published ports it changes nothing, and is told when it names none of them', () => {
+  test('it does not affect published ports, and causes a note if it matches none of them', () => {
     const publish = { '80': ['8080'] };
     for (const port of ['80', '8080']) expect(map({ publish, env: [`SERVICE_PORT=${port}`] }).notes).toEqual([]);
     const mapping = map({ publish, env: ['SERVICE_PORT=9100'] });
@@ -556,23 +556,26 @@ describe('SERVICE_PORT leads to the port that answers, or says why not', () => {
   });
 });
 
-describe('where nothing published answers, nothing is registered', () => {
+describe('only reachable addresses are registered', () => {
   const network = (kind: NetworkInspect): { networks: ReadonlyMap<string, NetworkInspect> } => ({
     networks: new Map([['net', kind]]),
   });
   const box: Box = { mode: 'net', expose: ['5432'], runtime: {} };
 
-  test.each([{ Driver: 'bridge' }, { Driver: 'overlay' }])('an internal network: %j', ({ Driver }) => {
-    const internal = network({ Driver, Internal: true });
-    const mapping = map(box, {}, internal);
-    expect(mapping.services).toEqual([]);
-    expect(mapping.skipped).toMatchObject([
-      { reason: expect.stringContaining('its network is internal'), meant: true },
-    ]);
-    const asked = map({ ...box, publish: { '5432': ['5432'] } }, {}, internal);
-    expect(asked.skipped).toMatchObject([{ meant: false }]);
-    expect(places(map({ ...box, env: ['SERVICE_INTERNAL=1'] }, {}, internal))).toEqual(['one 172.18.0.2:5432']);
-  });
+  test.each([{ Driver: 'bridge' }, { Driver: 'overlay' }])(
+    'a port on an internal network is skipped: %j',
+    ({ Driver }) => {
+      const internal = network({ Driver, Internal: true });
+      const mapping = map(box, {}, internal);
+      expect(mapping.services).toEqual([]);
+      expect(mapping.skipped).toMatchObject([
+        { reason: expect.stringContaining('its network is internal'), meant: true },
+      ]);
+      const asked = map({ ...box, publish: { '5432': ['5432'] } }, {}, internal);
+      expect(asked.skipped).toMatchObject([{ meant: false }]);
+      expect(places(map({ ...box, env: ['SERVICE_INTERNAL=1'] }, {}, internal))).toEqual(['one 172.18.0.2:5432']);
+    },
+  );
 
   test.each(['macvlan', 'ipvlan', 'weave'])('%s gives the container an address on the LAN', (Driver) => {
     expect(places(map(box, {}, network({ Driver })))).toEqual(['one 172.18.0.2:5432']);
@@ -582,7 +585,7 @@ describe('where nothing published answers, nothing is registered', () => {
     ]);
   });
 
-  test('of a LAN and an internal network, the one on the LAN', () => {
+  test('a LAN network is preferred to an internal network', () => {
     const networks = new Map([
       ['net', { Driver: 'bridge', Internal: true }],
       ['lan', { Driver: 'macvlan' }],
@@ -591,7 +594,7 @@ describe('where nothing published answers, nothing is registered', () => {
     expect(places(map(both, {}, { networks }))).toEqual(['one 10.99.0.77:5432']);
   });
 
-  test('a host whose address is not known, with the reason and what to set', () => {
+  test('an unknown host address skips the port with a reason and a hint', () => {
     const missing = { reason: 'this agent is in a container, and nobody says where its host is', hint: 'set HOST_IP' };
     const hostAddress = (): HostAddress => ({ source: 'none', missing });
     for (const each of [{ publish: { '80': ['8080'] } }, { mode: 'host', expose: ['80'] }]) {
@@ -602,7 +605,7 @@ describe('where nothing published answers, nothing is registered', () => {
     expect(places(map({ publish: { '80': ['192.0.2.8:8080'] } }, { hostAddress }))).toEqual(['one 192.0.2.8:8080']);
   });
 
-  test('a host that only its own containers reach says so', () => {
+  test('the explanation mentions a host address that only local containers can reach', () => {
     const hostAddress = (): HostAddress => ({
       ipv4: '172.18.0.1',
       source: 'gateway of network shop',
@@ -614,7 +617,7 @@ describe('where nothing published answers, nothing is registered', () => {
     );
   });
 
-  test('a port published for the other family than the host has an address of', () => {
+  test('a port is skipped if the host has no address in its IP family', () => {
     const only = map({ publish: { '80': ['[::]:8088'] } });
     expect(only.skipped).toMatchObject([
       { reason: 'published for IPv6 only, and no IPv6 address of this host is known' },
@@ -631,13 +634,13 @@ describe('orchestrators', () => {
     runtime: { '80/tcp': null },
   };
 
-  test("swarm's mesh: the node's published port, also for a port that the image does not expose", () => {
+  test("the routing mesh's published port is used, even if the image does not expose the port", () => {
     const mesh = [{ ...containerPort(80), publishedPort: 8090 }];
     expect(places(map(task, {}, { mesh }))).toEqual([`one ${hostAddress}:8090`]);
     expect(places(map({ ...task, expose: [], runtime: {} }, {}, { mesh }))).toEqual([`one ${hostAddress}:8090`]);
   });
 
-  test('swarm on a worker: what it can do', () => {
+  test('a swarm worker gets a hint about routing mesh ports', () => {
     expect(map(task).skipped[0]?.hint).toBe('publish it with mode=host, or run the registrator on a manager');
     expect(map(task, {}, { mesh: [] }).skipped[0]?.reason).toBe('not published on the host');
   });
@@ -647,7 +650,7 @@ describe('orchestrators', () => {
     'com.amazonaws.ecs.container-name': name,
   });
 
-  test('ECS Service Connect: the ports that the pause container publishes for this very container', () => {
+  test("ECS Service Connect uses the ports that the container's pause container publishes", () => {
     const pause: Box = {
       name: 'pause',
       image: 'amazon/amazon-ecs-pause:0.1.0',
@@ -662,7 +665,7 @@ describe('orchestrators', () => {
     expect(map(connect, {}, { owner: pause }).skipped).toMatchObject([{ meant: true }]);
   });
 
-  test('ECS awsvpc: the address of the task, or a reason in words of ECS', () => {
+  test("ECS awsvpc uses the task's address, or reports an ECS-specific reason", () => {
     const pause: Box = { name: 'pause', mode: 'none', labels: ecs('~internal~ecs~pause') };
     const web: Box = { mode: 'container:pause', labels: ecs('web'), expose: ['80'] };
     expect(map(web, {}, { owner: pause }).skipped).toMatchObject([
@@ -678,7 +681,7 @@ describe('orchestrators', () => {
     });
   });
 
-  test('compose run: a one-off container is not an instance of its service, unless it is to be', () => {
+  test('a one-off container of compose run is registered only with SERVICE_REGISTER', () => {
     const labels = { 'com.docker.compose.oneoff': 'True', SERVICE_NAME: 'api', SERVICE_INTERNAL: 'true' };
     const { services, skipped } = map({ expose: ['80'], labels });
     expect(services).toEqual([]);
@@ -690,7 +693,7 @@ describe('orchestrators', () => {
     );
   });
 
-  test('compose: networks by the names of the file, for SERVICE_NETWORK and -network', () => {
+  test('SERVICE_NETWORK and -network accept the network names from the Compose file', () => {
     const box: Box = {
       expose: ['80'],
       mode: 'shop_back',

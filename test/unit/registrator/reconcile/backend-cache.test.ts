@@ -17,8 +17,8 @@ const held: HeldService = {
   checks: new Map(),
 };
 
-describe('what the backend holds', () => {
-  test('a list does not undo what was written while it was under way', async () => {
+describe('the backend cache', () => {
+  test('a list response does not overwrite writes that were made during the request', async () => {
     const view = new HeldView();
     await view.refresh(async () => {
       view.registered(definition);
@@ -33,7 +33,7 @@ describe('what the backend holds', () => {
     expect(view.ownedBy(idOf('w1'), engines)).toEqual([]);
   });
 
-  test('a registration whose answer was lost is owned, and equal to nothing', () => {
+  test('a registration without a response counts as owned but not as up to date', () => {
     const view = new HeldView();
     view.unsure(definition);
     expect(view.holds(service!)).toBe(false);
@@ -56,7 +56,7 @@ describe('what the backend holds', () => {
   });
 });
 
-test('events pass before the background, and places never leak', async () => {
+test('the limiter runs urgent tasks first and releases the slot of a failed task', async () => {
   const limiter = new Limiter(1);
   const order: string[] = [];
   let release = (): void => undefined;

@@ -3,7 +3,7 @@ import { engineWords, Link } from '../../../../src/registrator/reconcile/connect
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { recordingLogger, recordingMetrics } from '../../checks/support.ts';
 
-test('an engine that was never there is not lost; each change has a line, and no more', () => {
+test('each state change is logged once, and an engine that never connected is not reported as lost', () => {
   const { logger, lines } = recordingLogger();
   const { metrics } = recordingMetrics();
   const link = new Link('unix:///x', engineWords, { clock: new VirtualClock(), logger, metrics }, () => undefined);

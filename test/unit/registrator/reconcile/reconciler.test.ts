@@ -1,4 +1,4 @@
-// What the registrator does as containers, engine and backend change, on a virtual clock.
+// Tests how the registrator reacts to changes in containers, the engine and the backend, on a virtual clock.
 import { afterEach, describe, expect, test } from 'vitest';
 import { parseGoDurationMs } from '../../../../src/codec/index.ts';
 import { EngineError } from '../../../../src/interfaces/index.ts';
@@ -71,7 +71,7 @@ async function host(options: Partial<RegistratorOptions> = {}): Promise<Host & {
 
 const web = 'reghost:web:80';
 
-test('the log tells what is left out, but not what is meant to be, as the agent’s own container', async () => {
+test('skipped containers are logged unless the skip is intentional, as for the agent’s container', async () => {
   const { logger, lines } = recordingLogger();
   const host = new Host();
   const own = host.run('portolan');
@@ -86,7 +86,7 @@ test('the log tells what is left out, but not what is meant to be, as the agent�
 });
 
 describe('events', () => {
-  test('docker run registers, with one inspect and one write and no waiting before them', async () => {
+  test('docker run registers the service immediately, with one inspect request and one write', async () => {
     const h = await host();
     h.run('web');
     await h.settle(1.5);
@@ -104,7 +104,7 @@ describe('events', () => {
     await h.settle();
     expect(h.check(web, 'container')).toBeUndefined();
   });
-  test('rename: the new ID is registered before the old one goes', async () => {
+  test('after a rename, the new ID is registered before the old one is removed', async () => {
     const h = await host();
     const id = h.run('web');
     await h.settle();
@@ -112,7 +112,7 @@ describe('events', () => {
     await h.settle();
     expect(h.backend.writes).toEqual([`register ${web}`, 'register reghost:shop:80', `deregister ${web}`]);
   });
-  test('compose recreate: the new container takes the name and the ID of the old one', async () => {
+  test('a container that Compose recreates takes over the name and ID of the old one', async () => {
     const h = await host();
     const old = h.run('web');
     await h.settle();
@@ -124,7 +124,7 @@ describe('events', () => {
     expect(ownershipOf(h.backend.services.get(web)!)?.container).toBe(id);
     expect(h.backend.services.get(web)?.port).toBe(9000);
   });
-  test('restart under load never loses the container', async () => {
+  test('rapid restarts never lose the service', async () => {
     const h = await host();
     const id = h.run('web');
     for (let i = 0; i < 20; i++) {
@@ -143,7 +143,7 @@ describe('events', () => {
     expect(h.ids).toEqual([web]);
   });
   test.each(['critical', 'deregister'] as const)(
-    'a terminating signal with onStop %s, reverted when it lives on',
+    'onStop %s applies on a terminating signal and is reverted if the container survives',
     async (onStop) => {
       const h = await host({ onStop });
       const id = h.run('web');
@@ -162,7 +162,7 @@ describe('events', () => {
     ['rm -f', (h: Host, id: string) => h.engine.remove(id)],
     ['crash, exit 3', (h: Host, id: string) => h.engine.die(id, 3)],
     ['out of memory', (h: Host, id: string) => h.engine.oom(id)],
-  ])('%s: removed', async (_, act) => {
+  ])('the service is removed after %s', async (_, act) => {
     const h = await host();
     const id = h.run('web');
     await h.settle();
@@ -170,7 +170,7 @@ describe('events', () => {
     await h.settle();
     expect(h.ids).toEqual([]);
   });
-  test('die removes at once, though the engine answers nobody while it takes the container down', async () => {
+  test('a die event removes the service immediately, even while the engine blocks inspect requests', async () => {
     const h = await host();
     const id = h.run('web');
     await h.settle();
@@ -181,7 +181,7 @@ describe('events', () => {
     await h.settle(1_000);
     expect(h.ids).toEqual([]);
   });
-  test('the end of an earlier run, told late by a replay, does not touch the run of now', async () => {
+  test('a replayed die event from an earlier run does not affect the current run', async () => {
     const h = await host();
     const id = h.run('web');
     await h.settle();
@@ -194,7 +194,7 @@ describe('events', () => {
     expect(h.ids).toEqual([web]);
     expect(h.backend.log.filter((line) => line.startsWith('deregister'))).toEqual([]);
   });
-  test('docker create: nothing until start', async () => {
+  test('a created container is not registered until it starts', async () => {
     const h = await host();
     const id = h.engine.create({ name: 'web', published: { '80/tcp': [{ HostIp: '', HostPort: '1' }] } });
     await h.settle();
@@ -203,7 +203,7 @@ describe('events', () => {
     await h.settle();
     expect(h.ids).toEqual([web]);
   });
-  test('network connect and disconnect: the address follows', async () => {
+  test('network connect and disconnect update the address', async () => {
     const h = await host({ internal: true, networks: ['n1'] });
     const id = h.run('web');
     await h.settle();
@@ -215,7 +215,7 @@ describe('events', () => {
     await h.settle();
     expect(h.backend.services.get(web)?.address).toBe(before);
   });
-  test('a container in the network of another waits for it', async () => {
+  test("a container that shares another container's network waits for that container", async () => {
     const h = await host();
     const owner = h.engine.create({ name: 'owner', published: { '80/tcp': [{ HostIp: '', HostPort: '8080' }] } });
     h.engine.run({ name: 'app', networkMode: `container:${owner}`, exposed: ['80/tcp'] });
@@ -227,7 +227,7 @@ describe('events', () => {
   });
 });
 
-describe('modes', () => {
+describe('deregister modes', () => {
   test.each([
     [0, false],
     [1, true],
@@ -254,7 +254,7 @@ describe('modes', () => {
     await h.settle();
     expect(h.ids).toEqual([]);
   });
-  test.each([0, 143])('on-success: between two starts of a restart policy, after exit %i, it stays', async (code) => {
+  test.each([0, 143])('on-success: the service is kept between restarts after exit code %i', async (code) => {
     const h = await host({ deregister: { kind: 'on-success' } });
     const id = h.run('web');
     await h.settle();
@@ -265,7 +265,7 @@ describe('modes', () => {
     expect(h.ids).toEqual([web]);
     expect(h.backend.log.filter((line) => line.startsWith('deregister'))).toEqual([]);
   });
-  test('on-success: a kept service gives way to a running container with the same ID', async () => {
+  test('on-success: a running container with the same ID replaces a kept service', async () => {
     const h = await host({ deregister: { kind: 'on-success' } });
     h.engine.die(h.run('web'), 3);
     await h.settle();
@@ -273,7 +273,7 @@ describe('modes', () => {
     await h.settle();
     expect(ownershipOf(h.backend.services.get(web)!)?.container).toBe(id);
   });
-  test('keep-critical: critical with the exit code, removed after the time, also when the container is gone', async () => {
+  test('keep-critical: the service is critical with the exit code and is removed after the delay, even if the container is gone', async () => {
     const h = await host({ deregister: { kind: 'keep-critical', keepMs: 60_000 } });
     const id = h.run('web', { autoRemove: true });
     await h.settle();
@@ -295,7 +295,7 @@ describe('modes', () => {
     await h.settle(200_000);
     expect(h.ids).toEqual([web]);
   });
-  test('a restart loop keeps the service, critical, until it is quiet', async () => {
+  test('a restart loop keeps the service registered as critical until the restarts stop', async () => {
     const h = await host();
     const id = h.run('web');
     for (let i = 0; i < 6; i++) {
@@ -312,7 +312,7 @@ describe('modes', () => {
     expect(h.check(web, 'container')).toBeUndefined();
     expect(h.ids).toEqual([web]);
   });
-  test('the loop goes on while the engine pauses for a minute between two starts', async () => {
+  test('a restart loop is still detected while the engine waits a minute between starts', async () => {
     const h = await host();
     const id = h.run('web');
     for (let i = 0; i < 5; i++) {
@@ -332,7 +332,7 @@ describe('modes', () => {
     expect(h.check(web, 'container')?.output).toContain('restart loop');
   });
   describe('after a restart of the agent', () => {
-    /** Dies at once so many times; the engine waits twice as long each time, up to a minute. */
+    /** Crashes the container `times` times. The restart delay doubles each time, up to a minute. */
     async function crash(h: Host, id: string, times: number, firstPauseMs = 100): Promise<void> {
       for (let i = 0; i < times; i++) {
         await h.settle(300);
@@ -343,7 +343,7 @@ describe('modes', () => {
     }
     const deregistrations = (h: Host): string[] => h.backend.writes.filter((write) => write.startsWith('deregister'));
 
-    test('a container in a restart loop is known as such at the first look', async () => {
+    test('a restart loop is detected on the first inspection', async () => {
       const h = new Host();
       const id = h.run('web');
       await crash(h, id, 12);
@@ -357,7 +357,7 @@ describe('modes', () => {
       expect(h.check(web, 'container')).toBeUndefined();
       expect(h.ids).toEqual([web]);
     });
-    test('also between two starts: its services stay if they are critical', async () => {
+    test('critical services are kept while a looping container waits to restart', async () => {
       const h = new Host();
       const first = h.boot();
       const id = h.run('web');
@@ -374,7 +374,7 @@ describe('modes', () => {
       expect(deregistrations(h)).toEqual([]);
       expect(h.check(web, 'container')).toMatchObject({ status: 'critical' });
     });
-    test('they go until its next start if they look healthy', async () => {
+    test('services that look healthy are removed until the looping container starts again', async () => {
       const h = new Host();
       const first = h.boot();
       const id = h.run('web');
@@ -392,7 +392,7 @@ describe('modes', () => {
       expect(h.check(web, 'container')).toMatchObject({ status: 'critical' });
       expect(deregistrations(h)).toEqual([`deregister ${web}`]);
     });
-    test('one that crashes now and then, or has come to rest, is in no loop', async () => {
+    test('a container that crashes rarely, or has stabilized, is not in a restart loop', async () => {
       const h = new Host();
       const [rare, calm] = [h.run('rare'), h.run('calm')];
       await crash(h, calm, 12);
@@ -417,13 +417,13 @@ describe('modes', () => {
     });
     expect(() => parseDeregisterMode('sometimes', parseGoDurationMs)).toThrow('keep-critical=<duration>');
   });
-  test('signals by number and name', () => {
+  test('signalNumber parses numbers and names', () => {
     expect(['15', 'SIGTERM', 'int', 'RTMIN+3', 'x'].map(signalNumber)).toEqual([15, 15, 2, 37, undefined]);
   });
 });
 
 describe('cleanup by ownership', () => {
-  test('after a restart: stale services go, foreign ones stay, nothing equal is written', async () => {
+  test('after a restart, stale services are removed, foreign services are kept and unchanged services are not written', async () => {
     const h = new Host();
     const first = h.boot();
     const keep = h.run('keep');
@@ -439,7 +439,7 @@ describe('cleanup by ownership', () => {
     expect(h.ids).toEqual(['otherhost:gone:80', 'reghost:keep:443', 'reghost:keep:80', 'reghost:manual:80']);
     expect(keep).toBeTruthy();
   });
-  test('a changed host name orphans nothing', async () => {
+  test('a changed host name leaves no orphaned services', async () => {
     const h = new Host();
     const first = h.boot();
     h.run('web');
@@ -449,7 +449,7 @@ describe('cleanup by ownership', () => {
     await h.settle();
     expect(h.ids).toEqual(['renamed:web:80']);
   });
-  test('import of leftovers is opt-in: own host name and pattern, and no container of that name and port', async () => {
+  test('importLeftovers removes only unclaimed services with this host name and the legacy ID format', async () => {
     const h = new Host();
     for (const id of ['reghost:gone:80', 'reghost:web:80', 'otherhost:gone:80', 'custom-1'])
       h.backend.addForeign(id, 'x');
@@ -459,7 +459,7 @@ describe('cleanup by ownership', () => {
     expect(h.ids).toEqual(['custom-1', 'otherhost:gone:80', 'reghost:web:80']);
     expect(h.backend.services.get(web)?.name).toBe('busybox');
   });
-  test('services of another engine are not ours to remove', async () => {
+  test('services of another engine are not removed', async () => {
     const h = new Host();
     h.boot({ engineId: 'A' });
     h.run('web');
@@ -479,7 +479,7 @@ describe('cleanup by ownership', () => {
     await h.settle(200_000);
     expect(h.ids).toEqual([web]);
   });
-  test('two containers with one SERVICE_ID: the first keeps it, the second follows', async () => {
+  test('if two containers share a SERVICE_ID, the first keeps it until it stops and the second then takes over', async () => {
     const h = await host();
     const labels = { SERVICE_ID: 'one' };
     const a = h.run('a', { labels });
@@ -496,7 +496,7 @@ describe('cleanup by ownership', () => {
 });
 
 describe('outages', () => {
-  test('an answer that is no list (of a broken proxy) is one more failed try', async () => {
+  test('a malformed list response from a broken proxy counts as a failed attempt', async () => {
     const h = new Host();
     const real = h.engine.listContainers.bind(h.engine);
     let broken = true;
@@ -508,14 +508,14 @@ describe('outages', () => {
     await h.settle(60_000);
     expect(h.ids).toEqual([web]);
   });
-  test('an engine that opens its stream but refuses the list is not asked in a hot loop', async () => {
+  test('an engine that opens the event stream but rejects the list is retried with backoff', async () => {
     const h = new Host();
     for (let i = 0; i < 1_000; i++) h.engine.failNext('list', new EngineError('forbidden', 403));
     h.boot();
     await h.settle(60_000);
     expect(h.engine.requestCount('list')).toBeLessThan(20);
   });
-  test('backend down at start, while a container starts and while one dies: made good when it is back', async () => {
+  test('containers that start or exit during a backend outage are reconciled when it ends', async () => {
     const h = new Host();
     h.backend.down = true;
     const registrator = h.boot();
@@ -533,7 +533,7 @@ describe('outages', () => {
     await h.settle(20_000);
     expect(h.ids).toEqual(['reghost:b:80']);
   });
-  test('a backend that hangs does not stop the others, and is given up on', async () => {
+  test('a backend that hangs times out and is retried', async () => {
     const h = await host();
     h.backend.latency = () => 1_000_000;
     h.run('a');
@@ -543,7 +543,7 @@ describe('outages', () => {
     await h.settle(60_000);
     expect(h.ids).toEqual(['reghost:a:80']);
   });
-  test('the backend loses its state: repaired by the slow timer', async () => {
+  test('the periodic resync restores services that the backend lost', async () => {
     const h = await host();
     h.run('a');
     await h.settle();
@@ -551,7 +551,7 @@ describe('outages', () => {
     await h.settle(70_000);
     expect(h.ids).toEqual(['reghost:a:80']);
   });
-  test('the engine goes away: services stay; what died unseen goes when it is back', async () => {
+  test('services are kept during an engine outage, and those of removed containers are deregistered afterwards', async () => {
     const h = await host();
     const id = h.run('a');
     h.run('b');
@@ -565,14 +565,14 @@ describe('outages', () => {
     await h.settle(60_000);
     expect(h.ids).toEqual(['reghost:b:80']);
   });
-  test('one failing inspect is tried again', async () => {
+  test('a failed inspect request is retried', async () => {
     const h = await host();
     h.engine.failNext('inspect');
     h.run('a');
     await h.settle(2_000);
     expect(h.ids).toEqual(['reghost:a:80']);
   });
-  test('an agent that refuses the checks has the service without them, critical, with its reason', async () => {
+  test('if the agent rejects the checks, the service is registered without them and is critical with the reason', async () => {
     const h = await host({ scriptChecks: true });
     h.backend.refuse = (definition) =>
       definition.checks?.some((check) => check.scriptArgs) ? 'Scripts are disabled' : undefined;
@@ -584,7 +584,7 @@ describe('outages', () => {
     expect(h.check(web, 'note')).toBeUndefined();
     expect(h.backend.definitions.get(web)?.checks?.[0]?.scriptArgs).toEqual(['sh', '-c', 'true']);
   });
-  test('deregister-all removes ours and leaves the rest', async () => {
+  test("deregister-all removes only the registrator's services", async () => {
     const h = await host();
     h.run('a');
     h.backend.addForeign('human', 'x');
@@ -592,7 +592,7 @@ describe('outages', () => {
     await h.registrator.stop('deregister-all');
     expect(h.ids).toEqual(['human']);
   });
-  test('200 containers at once are all registered, at most 16 looked at at a time', async () => {
+  test('200 concurrent containers are all registered, with at most 16 inspected at a time', async () => {
     const h = await host();
     let busy = 0;
     let most = 0;
@@ -612,9 +612,9 @@ describe('outages', () => {
   });
 });
 
-describe('the HEALTHCHECK mirror is fed', () => {
+describe('HEALTHCHECK mirror updates', () => {
   const healthcheck = { Test: ['CMD', 'true'] };
-  test('starting is critical, events change it, and the TTL never runs out', async () => {
+  test('the check starts as critical, follows health events and never expires', async () => {
     const h = await host();
     const id = h.run('web', { healthcheck });
     await h.settle();
@@ -629,7 +629,7 @@ describe('the HEALTHCHECK mirror is fed', () => {
     expect(fed.length).toBeGreaterThanOrEqual(3);
     expect(new Set(fed)).toEqual(new Set([`check service:${web}:health passing`]));
   });
-  test('delay until healthy', async () => {
+  test('delayUntilHealthy registers the service after the first healthy result', async () => {
     const h = await host({ delayUntilHealthy: true });
     const id = h.run('web', { healthcheck });
     await h.settle();
@@ -642,8 +642,8 @@ describe('the HEALTHCHECK mirror is fed', () => {
   });
 });
 
-describe('what checks know already', () => {
-  test('a TTL check keeps its timer through reconciliation, and its status through a real change', async () => {
+describe('existing check state', () => {
+  test('a TTL check keeps its timer during reconciliation and its status when the service changes', async () => {
     const h = await host();
     const id = h.run('web', { labels: { SERVICE_CHECK_TTL: '1h', SERVICE_CHECK_INITIAL_STATUS: 'passing' } });
     await h.settle(300_000);
@@ -656,13 +656,13 @@ describe('what checks know already', () => {
   });
 });
 
-describe('facts that inspect does not have', () => {
-  test('what kind a network is, asked once for each', async () => {
+describe('facts that the inspect response lacks', () => {
+  test('each network is inspected only once', async () => {
     const h = await host();
     h.engine.networks.set('hidden', { Driver: 'bridge', Internal: true });
     h.engine.networks.set('lan', { Driver: 'macvlan' });
     const inspect = h.engine.inspectContainer.bind(h.engine);
-    // As engines before 29 list ports on such networks: none.
+    // Engines before version 29 list no ports on such networks.
     h.engine.inspectContainer = async (id, signal) => {
       const found = await inspect(id, signal);
       return { ...found, NetworkSettings: { ...found.NetworkSettings, Ports: {} } };
@@ -675,7 +675,7 @@ describe('facts that inspect does not have', () => {
     expect(h.ids).toEqual(['reghost:a-lan:80', 'reghost:b-lan:80']);
     expect(h.engine.requestCount('network')).toBe(2);
   });
-  test('what the mesh of swarm publishes, where the engine is a manager', async () => {
+  test('routing mesh ports are read if the engine is a swarm manager', async () => {
     const labels = { 'com.docker.swarm.service.id': 'svc' };
     const h = await host();
     const run = (name: string): string =>
@@ -692,7 +692,7 @@ describe('facts that inspect does not have', () => {
 });
 
 describe('explain and status', () => {
-  test('every decision carries its reason, every port left out what to set', async () => {
+  test('every decision has a reason, and every skipped port has a hint', async () => {
     const h = await host();
     h.run('web', { env: ['SERVICE_NAME=shop', 'SERVICE_CHECK_TCP=1', 'SERVICE_CHECK_2_TCP=1'], exposed: ['81/tcp'] });
     h.engine.stop(h.run('old'));
@@ -710,7 +710,7 @@ describe('explain and status', () => {
     expect(JSON.parse(JSON.stringify(explanation))).toEqual(explanation);
     await expect(h.registrator.explain('nope')).rejects.toThrow('No such container');
   });
-  test('a crash loop is explained as the catalog has it: registered, critical, and why', async () => {
+  test('a crash loop is explained as in the catalog: registered and critical, with the reason', async () => {
     const h = await host();
     const id = h.run('web');
     for (let i = 0; i < 6; i++) {
@@ -732,7 +732,7 @@ describe('explain and status', () => {
       expect(JSON.stringify(container?.services[0]?.decisions)).toContain('restart loop: 5 starts');
     }
   });
-  test('services that stay after their container was removed are explained, too', async () => {
+  test('services that are kept after their container is removed are explained', async () => {
     const h = await host({ deregister: { kind: 'keep-critical', keepMs: 60_000 } });
     h.engine.remove(h.run('web'));
     const id = h.run('web');
@@ -743,7 +743,7 @@ describe('explain and status', () => {
     await h.settle(10);
     expect((await explained).containers).toMatchObject([{ name: 'web', state: 'removed', services: [{ id: web }] }]);
   });
-  test('explain asks the engine for no container that the loop has looked at', async () => {
+  test('explain does not inspect containers that the reconciler has already processed', async () => {
     const h = await host();
     for (let i = 0; i < 20; i++) h.run(`box-${i}`);
     h.engine.stop(h.run('old'));
@@ -754,7 +754,7 @@ describe('explain and status', () => {
     expect((await explained).containers).toHaveLength(21);
     expect(h.engine.requestCount('inspect')).toBe(before);
   });
-  test('the index rises with what can be told, and with nothing else', async () => {
+  test('the index increases only when the status or an explanation changes', async () => {
     const h = await host();
     const { registrator } = h;
     const { signal } = new AbortController();
