@@ -1,4 +1,4 @@
-// The main job, from outside: a real engine, a real agent process, HTTP and DNS.
+// Tests container registration end to end, with a real engine and a real agent process, over HTTP and DNS.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
@@ -21,7 +21,7 @@ interface HealthEntry {
   }[];
 }
 
-describe.skipIf(skip)('an agent beside an engine', () => {
+describe.skipIf(skip)('an agent with a real engine', () => {
   let engine: TestEngine;
   let agent: AgentProcess;
   const health = async (service: string): Promise<readonly HealthEntry[]> =>
@@ -67,7 +67,7 @@ describe.skipIf(skip)('an agent beside an engine', () => {
     expect(await agent.dns('one.service.consul', 'A')).toEqual([]);
   });
 
-  test('labels decide name, tags and checks; an exec check runs inside the container', async () => {
+  test('labels set the name, tags and checks, and an exec check runs inside the container', async () => {
     const id = await engine.run(
       ...['--name', 'labelled', '-p', '80'],
       ...['-l', 'SERVICE_NAME=shop', '-l', 'SERVICE_TAGS=a,b'],
@@ -110,7 +110,7 @@ describe.skipIf(skip)('an agent beside an engine', () => {
     await instances('health', 0);
   });
 
-  test('pause makes it critical, unpause reverts', async () => {
+  test('pausing a container makes its service critical, and unpausing restores it', async () => {
     const id = await engine.run('--name', 'sleeper', '-p', '80', '-l', 'SERVICE_NAME=sleeper', 'acme/one');
     await instances('sleeper', 1);
     const passing = async (): Promise<number> =>
@@ -123,7 +123,7 @@ describe.skipIf(skip)('an agent beside an engine', () => {
     await instances('sleeper', 0);
   });
 
-  test('a container is registered, and taken off, with the token that it names', async () => {
+  test('a container is registered and deregistered with the token that its label names', async () => {
     const master = '0f2b9a53-73b1-4a9e-8d5c-4d6f0a6d1c11';
     const acl = `acl { enabled = true default_policy = "deny" tokens { master = "${master}" } }`;
     const strict = new AgentProcess({
@@ -150,13 +150,13 @@ describe.skipIf(skip)('an agent beside an engine', () => {
       expect(await services()).not.toContain('stranger');
       expect(strict.log).toContain('Service registration blocked by ACLs');
       await engine.docker('rm', '-f', id, nobody);
-      await waitUntil('its end', async () => !(await services()).includes('till'));
+      await waitUntil('the service to be deregistered', async () => !(await services()).includes('till'));
     } finally {
       await strict.close();
     }
   });
 
-  test('an invalid label never loses the service, and the reason is visible', async () => {
+  test('a service with an invalid label is still registered, and the reason is visible', async () => {
     const id = await engine.run(
       ...['--name', 'clumsy', '-p', '80', '-l', 'SERVICE_NAME=clumsy'],
       ...['-l', 'SERVICE_CHECK_HTTP=/', '-l', 'SERVICE_CHECK_INTERVAL=bogus', '-l', 'SERVICE_A.B=1'],
@@ -177,7 +177,7 @@ describe.skipIf(skip)('an agent beside an engine', () => {
   });
 });
 
-test('without an engine the agent says so in one line and serves all the same', async () => {
+test('without an engine, the agent logs one warning and still serves requests', async () => {
   const agent = new AgentProcess({
     ports: { http: 21_510, dns: 21_610 },
     env: { DOCKER_HOST: 'unix:///nonexistent/docker.sock' },
@@ -188,7 +188,7 @@ test('without an engine the agent says so in one line and serves all the same', 
     expect((await agent.get('/v1/catalog/services')).json).toEqual({ consul: [] });
     expect((await agent.dns('consul.service.consul', 'A')).length).toBe(1);
     await waitUntil(
-      () => `the line about the engine\n${agent.log}`,
+      () => `the engine warning\n${agent.log}`,
       () => agent.log.includes('/nonexistent/docker.sock'),
     );
     const lines = agent.log

@@ -1,5 +1,5 @@
-// `portolan compare` on a real engine beside Consul 1.8.7, which knows nothing of containers: a registrator of the same
-// behaviour leaves no difference, and each one that is planted is named with the setting that keeps it.
+// Tests `portolan compare` with a real engine and Consul 1.8.7, which has no container support. A registrator with the
+// same behaviour produces no differences, and each injected difference is reported with the setting that preserves it.
 import { execFile } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
@@ -34,7 +34,7 @@ interface Held {
   readonly Meta: Readonly<Record<string, string>>;
 }
 
-describe.skipIf(consul === undefined)('beside Consul 1.8.7', () => {
+describe.skipIf(consul === undefined)('with Consul 1.8.7', () => {
   let engine: TestEngine;
   let agent: AgentProcess;
 
@@ -76,7 +76,7 @@ describe.skipIf(consul === undefined)('beside Consul 1.8.7', () => {
   const held = async (): Promise<Readonly<Record<string, Held>>> =>
     (await agent.get('/v1/agent/services')).json as Record<string, Held>;
 
-  /** Registers a service as registrator does, which knows no marks. */
+  /** Registers a service without ownership metadata, as gliderlabs/registrator does. */
   async function plant(container: string, changed: Partial<Held>): Promise<void> {
     const { ID, Service, Address, Port, Tags, Meta } = {
       ...(await held())[`${hostName}:${container}:80`]!,
@@ -93,11 +93,11 @@ describe.skipIf(consul === undefined)('beside Consul 1.8.7', () => {
     expect(status).toBe(200);
   }
 
-  test('none where a registrator of the same behaviour runs, and it writes nothing', async () => {
+  test('compare finds no differences from an equivalent registrator and writes nothing', async () => {
     const uri = `consul://${agent.address}:${httpPort}`;
     const registrator = new RegistratorProcess([...flags(), uri], env());
     try {
-      await waitUntil('five services and that of somebody else', async () => Object.keys(await held()).length === 6);
+      await waitUntil('five container services and the manual one', async () => Object.keys(await held()).length === 6);
       const before = await held();
       const told = await compare();
       expect(told).toMatchObject({ exit: 0, wanted: 5, same: 5, differences: [], others: [{ id: 'by-hand' }] });
@@ -107,7 +107,7 @@ describe.skipIf(consul === undefined)('beside Consul 1.8.7', () => {
     }
   });
 
-  test('another name, a missing tag, another address, a ghost: each with its setting', async () => {
+  test('a different name, a missing tag, a different address and a stale service are each reported with a setting', async () => {
     await plant('plain', { Service: 'shop' });
     await plant('tagged', { Tags: ['a'] });
     await plant('two', { Address: '192.0.2.7' });

@@ -1,5 +1,5 @@
-// The clusters in compose/ as their files say to bring them up, with Portolan servers and with real Consul servers:
-// members, services from every server's view, the loss of a leader and its return.
+// Starts the clusters in compose/ as their files describe, with Portolan servers and with real Consul servers. Tests
+// membership, each server's catalog, and the failure and recovery of a leader.
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
@@ -11,17 +11,17 @@ const noEngine = engineSkipReason({ own: true }) ?? (await buildSkipReason());
 const consul = noEngine === undefined ? await realConsul() : { reason: noEngine };
 const consulImage = 'stand-in/consul';
 const servers = ['server-1', 'server-2', 'server-3'] as const;
-/** Until a cluster of three, built from nothing on a loaded machine, has settled (ms). */
+/** The time for a new three-server cluster to converge on a busy machine, in ms. */
 const settleMs = 90_000;
 
-/** Of each test, and of bringing everything up, on a machine that has other things to do (ms). */
+/** The timeout of each test and of the setup on a busy machine, in ms. */
 const limitMs = 240_000;
 
 describe.each([
   { folder: 'cluster', program: 'portolan', skip: noEngine !== undefined },
   { folder: 'consul-servers', program: 'consul', skip: 'reason' in consul },
 ])('compose/$folder', ({ folder, program, skip }) => {
-  describe.skipIf(skip)('brought up', { timeout: limitMs }, () => {
+  describe.skipIf(skip)('after startup', { timeout: limitMs }, () => {
     let build: BuildEngine;
     let environment: Readonly<Record<string, string>>;
     let pasted: string;
@@ -43,7 +43,7 @@ describe.each([
         });
       }
       environment = { DOCKER_SOCKET: build.socket, DOCKER_GID: await build.socketGroup(), CONSUL_IMAGE: consulImage };
-      // As the head of the file says, line after line without a pause.
+      // Run the commands from the file's header comment without a delay between them.
       await compose('up', '-d', '--build', '--wait');
       pasted = await inside('stock', 'wget', '-q', '-O', '-', 'http://shop.service.consul:8080/').catch(String);
     }, limitMs);
@@ -52,7 +52,7 @@ describe.each([
       await build?.engine.close();
     });
 
-    /** Waits until what a command says is good; its last words otherwise. */
+    /** Waits until a command's output satisfies `good`. On timeout, the error includes the last output. */
     async function settles(
       what: string,
       look: () => Promise<string>,
@@ -70,7 +70,7 @@ describe.each([
       return last;
     }
 
-    /** Names of the servers with their part in the consensus, by the word of one of them. */
+    /** Returns the Raft role of each server, as reported by the given server. */
     const peers = async (server: string): Promise<Readonly<Record<string, string>>> => {
       const table = await inside(server, program, 'operator', 'raft', 'list-peers');
       const rows = table.split('\n').map((row) => row.trim().split(/ +/));
@@ -82,11 +82,11 @@ describe.each([
       inside('stock', 'wget', '-q', '-O', '-', `http://client:8500/v1/health/service/${service}?passing`);
     const one = (said: string): boolean => said.startsWith('[{') && (JSON.parse(said) as unknown[]).length === 1;
 
-    test('the shop is found by name as soon as the cluster is up', () => {
+    test('the shop service resolves as soon as the cluster is up', () => {
       expect(pasted).toBe('the shop is open');
     });
 
-    test('without DOCKER_GID it says what to type', async () => {
+    test('without DOCKER_GID, the error shows the command to run', async () => {
       const unset = build.cli(['compose', 'config'], {
         cwd: join(repository, 'compose', folder),
         env: { DOCKER_GID: '' },
@@ -94,7 +94,7 @@ describe.each([
       await expect(unset).rejects.toThrow('run: echo DOCKER_GID=$(stat -c %g /var/run/docker.sock) > .env');
     });
 
-    test('has three servers, one of them leading, and a client', async () => {
+    test('the cluster has one leader, two followers and a client agent', async () => {
       expect(Object.values(await peers('server-1')).sort()).toEqual(['follower', 'follower', 'leader']);
       const members = await settles(
         'four members alive',
@@ -107,22 +107,22 @@ describe.each([
     test.each([
       ['shop', 8080, 'the shop is open'],
       ['stock', 8081, '7 crates of oranges'],
-    ])('%s is found by name, passing, and reached', async (service, port, page) => {
+    ])('%s resolves by name, is passing and is reachable', async (service, port, page) => {
       await settles(`${service} passing`, () => passing(service), one);
       expect(await inside('stock', 'wget', '-q', '-O', '-', `http://${service}.service.consul:${port}/`)).toBe(page);
     });
 
-    test.each(servers)('%s lists the services and nothing else', async (server) => {
+    test.each(servers)('%s lists exactly the expected services', async (server) => {
       const listed = await inside(server, program, 'catalog', 'services');
       expect(listed.split('\n').sort()).toEqual(['consul', 'shop', 'stock']);
     });
 
-    test('a leader that is killed is replaced and comes back; services are found throughout', async () => {
+    test('a killed leader is replaced and rejoins, and services stay discoverable throughout', async () => {
       const before = await peers('server-1');
       const leader = servers.find((server) => before[server] === 'leader')!;
       const [other] = servers.filter((server) => server !== leader);
       await compose('kill', leader);
-      // From what the client knows and what the others have.
+      // The lookup is served by the client agent and the remaining servers.
       expect(await inside('stock', 'wget', '-q', '-O', '-', 'http://shop.service.consul:8080/')).toBe(
         'the shop is open',
       );
@@ -135,7 +135,7 @@ describe.each([
 
       await inside('shop', 'mv', '/www/index.html', '/www/closed.html');
       await settles(
-        'the shop gone',
+        'the shop service to be critical',
         () => passing('shop'),
         (said) => said === '[]',
       );
@@ -150,7 +150,7 @@ describe.each([
       );
     });
 
-    test('goes down without remains', async () => {
+    test('compose down leaves no containers or volumes', async () => {
       await compose('down', '-v');
       expect(await build.engine.docker('ps', '-aq')).toBe('');
       expect(await build.engine.docker('volume', 'ls', '-q')).toBe('');

@@ -1,4 +1,4 @@
-// The one-box stack as its file says to bring it up: built by BuildKit, asked from its own containers.
+// Starts the one-box stack as its file describes, built with BuildKit, and queries it from its containers.
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
@@ -26,7 +26,7 @@ describe.skipIf(skip)('the one-box stack', () => {
   beforeAll(async () => {
     build = await BuildEngine.start();
     environment = { DOCKER_SOCKET: build.socket, DOCKER_GID: await build.socketGroup() };
-    // As the head of the file says, line after line without a pause.
+    // Run the commands from the file's header comment without a delay between them.
     await compose('up', '-d', '--build', '--wait');
     pasted = await inside('stock', 'wget', '-q', '-O', '-', 'http://shop.service.consul:8080/').catch(String);
   });
@@ -52,17 +52,17 @@ describe.skipIf(skip)('the one-box stack', () => {
     return last;
   }
 
-  /** The address a container on the stack's network is told; '' for none. */
+  /** Resolves a name from a container on the stack's network. Returns '' if there is no address. */
   async function resolve(name: string, ...server: string[]): Promise<string> {
     const answer = await inside('stock', 'nslookup', name, ...server).catch(() => '');
     return /Name:.*\nAddress: ([\d.]+)/.exec(answer)?.[1] ?? '';
   }
 
-  test('the shop is found by name as soon as the stack is up', () => {
+  test('the shop service resolves as soon as the stack is up', () => {
     expect(pasted).toBe('the shop is open');
   });
 
-  test('without DOCKER_GID it says what to type', async () => {
+  test('without DOCKER_GID, the error shows the command to run', async () => {
     const unset = build.cli(['compose', 'config'], {
       cwd: join(repository, 'compose/one-box'),
       env: { DOCKER_GID: '' },
@@ -73,7 +73,7 @@ describe.skipIf(skip)('the one-box stack', () => {
   test.each([
     ['shop', 8080, 'docker', 'the shop is open'],
     ['stock', 8081, 'ttl', '7 crates of oranges'],
-  ])('%s is found by name, passing, and reached', async (service, port, type, page) => {
+  ])('%s resolves by name, is passing and is reachable', async (service, port, type, page) => {
     const [entry] = await becomes(service, 1);
     const format = '{{(index .NetworkSettings.Networks "one-box_box").IPAddress}}';
     const address = await build.engine.docker('inspect', `one-box-${service}-1`, '--format', format);
@@ -86,26 +86,29 @@ describe.skipIf(skip)('the one-box stack', () => {
     expect(await inside('stock', 'wget', '-q', '-O', '-', `http://${service}.service.consul:${port}/`)).toBe(page);
   });
 
-  test('nothing else is registered, not even the agent', async () => {
+  test('no other container is registered, including the agent', async () => {
     const services = await inside('shop', 'wget', '-q', '-O', '-', 'http://portolan:8500/v1/catalog/services');
     expect(JSON.parse(services)).toEqual({ consul: [], shop: ['demo', 'web'], stock: [] });
   });
 
-  test('names outside .consul are passed on', async () => {
+  test('names outside .consul are forwarded to the recursor', async () => {
     expect(await resolve('portolan', agentAddress)).toBe(agentAddress);
   });
 
-  // The exec check of the one and the HEALTHCHECK of the other ask for the page.
-  test.each(['shop', 'stock'])('%s leaves DNS when its check fails, and returns', async (service) => {
-    await inside(service, 'mv', '/www/index.html', '/www/closed.html');
-    await becomes(service, 0);
-    expect(await resolve(`${service}.service.consul`)).toBe('');
-    await inside(service, 'mv', '/www/closed.html', '/www/index.html');
-    await becomes(service, 1);
-    expect(await resolve(`${service}.service.consul`)).not.toBe('');
-  });
+  // The exec check of shop and the HEALTHCHECK of stock both request the page.
+  test.each(['shop', 'stock'])(
+    '%s is removed from DNS when its check fails, and is restored when it passes',
+    async (service) => {
+      await inside(service, 'mv', '/www/index.html', '/www/closed.html');
+      await becomes(service, 0);
+      expect(await resolve(`${service}.service.consul`)).toBe('');
+      await inside(service, 'mv', '/www/closed.html', '/www/index.html');
+      await becomes(service, 1);
+      expect(await resolve(`${service}.service.consul`)).not.toBe('');
+    },
+  );
 
-  test('two of one service are two addresses', async () => {
+  test('a service scaled to two containers has two addresses', async () => {
     await compose('up', '-d', '--no-build', '--scale', 'shop=2');
     const entries = await becomes('shop', 2);
     expect(new Set(entries.map(({ Service }) => Service.Address)).size).toBe(2);
@@ -113,13 +116,13 @@ describe.skipIf(skip)('the one-box stack', () => {
     await becomes('shop', 1);
   });
 
-  test('the agent is healthy, leaves cleanly, and the stack goes down', async () => {
+  test('the agent is healthy and exits gracefully, and the stack shuts down', async () => {
     await compose('up', '-d', '--no-build', '--wait');
     await compose('stop', '-t', '2', 'portolan');
     expect(await build.engine.docker('inspect', '--format', '{{.State.ExitCode}}', 'one-box-portolan-1')).toBe('0');
     const log = await compose('logs', 'portolan');
     expect(log).toContain('Graceful exit completed');
-    // Inside the stack the addresses are right as they are.
+    // Container addresses are correct within the stack, so no warning is expected.
     expect(log).not.toContain('is an address inside the container network');
     await compose('down', '-v');
     expect(await build.engine.docker('ps', '-aq')).toBe('');

@@ -1,5 +1,5 @@
-// Docker checks on a real engine: results, output, and above all the end of commands that hang. What counts is what
-// `docker top` shows of the container afterwards.
+// Tests Docker checks on a real engine: their results, their output and especially the termination of commands that
+// hang. `docker top` verifies which processes remain in the container.
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { type Checks, createChecks } from '../../src/checks/index.ts';
 import type { ExecResult } from '../../src/interfaces/index.ts';
@@ -14,7 +14,7 @@ import { realEngine, type RealEngine } from './support/real-engine.ts';
 const skipped = engineSkipReason();
 const limits = { timeoutMs: 20_000, outputBytesMax: 4096 };
 const short = { timeoutMs: 1500, outputBytesMax: 4096 };
-/** For 120 runs on a machine that does much else. */
+/** The timeout for 120 check runs on a busy machine, in ms. */
 const manyRunsLimitMs = 50_000;
 const text = (result: ExecResult): string => Buffer.from(result.output).toString('utf8');
 
@@ -65,7 +65,7 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
       return { checks, statuses };
     }
 
-    test('exit 0, 1, 2 and 126 are passing, warning, critical, critical; stderr is in the output; a timeout says so', async () => {
+    test('exit codes 0, 1, 2 and 126 map to passing, warning, critical and critical, and the output includes stderr and timeouts', async () => {
       const { checks, statuses } = start();
       const initial = { status: 'critical', output: '' };
       const add = (id: string, ...scriptArgs: string[]): void => {
@@ -84,7 +84,7 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
       checks.add('hang', hang, initial);
       const of = (id: string): Promise<string> =>
         waitUntil(id, () => statuses.find((status) => status.startsWith(`${id} `)));
-      // The engine does not keep the order of the two streams.
+      // The engine does not preserve the order between stdout and stderr.
       expect(await of('zero')).toMatch(/^zero passing: (out\nerr|err\nout)\n$/);
       expect(await of('one')).toBe('one warning: careful\n');
       expect(await of('two')).toBe('two critical: ');
@@ -94,7 +94,7 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
       expect(await docker.top(plain)).toEqual(['sleep 1000000']);
     });
 
-    test('sixty of them are looked at again and again', async () => {
+    test('sixty checks all run repeatedly', async () => {
       const { checks, statuses } = start();
       const ids = Array.from({ length: 60 }, (_, at) => `check-${at}`);
       for (const id of ids) {
@@ -120,10 +120,10 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
   ] as const;
 
   describe.each([
-    ['seen from the host', () => near, /^host: /],
-    ['not seen from here', () => remote, /^shell: /],
+    ['with host processes visible', () => near, /^host: /],
+    ['with host processes not visible', () => remote, /^shell: /],
   ])('%s', (_name, real, by) => {
-    test.each(hanging)('%s that hangs is gone after its timeout', async (_what, script) => {
+    test.each(hanging)('%s that hangs is terminated after its timeout', async (_what, script) => {
       const result = await real().engine.exec(plain, { argv: ['sh', '-c', script], ...short });
       expect(result).toMatchObject({
         exitCode: null,
@@ -133,14 +133,14 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
       expect(await docker.top(plain)).toEqual(['sleep 1000000']);
     });
 
-    test('a command that ended, with a child that holds its output: the exit code counts, the child is ended', async () => {
+    test('if a child keeps the output open after the command exits, the exit code is used and the child is terminated', async () => {
       const result = await real().engine.exec(plain, { argv: ['sh', '-c', 'echo done; sleep 108 & exit 1'], ...short });
       expect(result).toMatchObject({ exitCode: 1, timedOut: false, ended: { gone: true } });
       expect(text(result)).toBe('done\n');
       expect(await docker.top(plain)).toEqual(['sleep 1000000']);
     });
 
-    test('a timeout before the engine has begun the command leaves nothing behind', async () => {
+    test('a timeout before the engine starts the command leaves no process behind', async () => {
       const run = (): Promise<ExecResult> =>
         real().engine.exec(plain, { argv: ['sleep', '116'], ...limits, timeoutMs: 1 });
       const results = await Promise.all(Array.from({ length: 8 }, run));
@@ -148,7 +148,7 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
       expect(await docker.top(plain)).toEqual(['sleep 1000000']);
     });
 
-    test('an abort ends the command too', async () => {
+    test('an abort terminates the command', async () => {
       const abort = new AbortController();
       const running = real().engine.exec(plain, { argv: ['sleep', '109'], ...limits }, abort.signal);
       const outcome = running.catch((error: unknown) => error);
@@ -159,7 +159,7 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
     });
   });
 
-  test('as another user than root, it is ended as that user', async () => {
+  test('a command that runs as a non-root user is terminated as that user', async () => {
     const result = await remote.engine.exec(plain, {
       argv: ['sh', '-c', 'id -u; sleep 110'],
       user: '1000:1000',
@@ -171,13 +171,13 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
   });
 
   describe('a container without a shell', () => {
-    test('seen from the host: killed from there', async () => {
+    test('the command is killed from the host if host processes are visible', async () => {
       const result = await near.engine.exec(bare, { argv: ['/sleep', '111'], ...short });
       expect(result).toMatchObject({ timedOut: true, ended: { gone: true, by: expect.stringMatching(/^host: /) } });
       expect(await docker.top(bare)).toEqual(['/sleep 1000000']);
     });
 
-    test('not seen from here: ended through its terminal', async () => {
+    test('the command is terminated through its TTY if host processes are not visible', async () => {
       const result = await remote.engine.exec(bare, { argv: ['/sleep', '112'], ...short });
       expect(result).toMatchObject({ timedOut: true, ended: { gone: true, by: expect.stringMatching(/^tty: /) } });
       expect(result.outputBytesTotal).toBe(0);
@@ -186,14 +186,14 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
     });
   });
 
-  test('output is kept at its end, and counted', async () => {
+  test('the end of the output is kept, and the total size is counted', async () => {
     const argv = ['sh', '-c', 'seq 1 20000'];
     const result = await remote.engine.exec(plain, { argv, timeoutMs: 20_000, outputBytesMax: 12 });
     expect(text(result)).toBe('19999\n20000\n');
     expect(result.outputBytesTotal).toBe(108_894);
   });
 
-  test('a run costs one exec and no more', async () => {
+  test('each run creates exactly one exec', async () => {
     const id = await docker.run('acme/plain');
     const since = await docker.docker('exec', plain, 'date', '+%s').catch(() => String(Math.floor(Date.now() / 1000)));
     for (let i = 0; i < 3; i++) await remote.engine.exec(id, { argv: ['true'], ...limits });
@@ -213,7 +213,7 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
   });
 
   describe('while the command runs', () => {
-    test('paused: the orphan is counted and logged, and ended before the next run', async () => {
+    test('if the container is paused, the orphaned command is counted, logged and terminated before the next run', async () => {
       const id = await docker.run('acme/plain');
       const real = realEngine(docker.host, { remote: true });
       const running = real.engine.exec(id, { argv: ['sh', '-c', 'sleep 113'], ...short });
@@ -236,7 +236,7 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
     test.each([
       ['stopped', ['stop', '-t', '0']],
       ['killed', ['kill']],
-    ])('%s: the command was killed', async (_what, command) => {
+    ])('if the container is %s, the command is killed', async (_what, command) => {
       const id = await docker.run('acme/plain');
       const running = remote.engine.exec(id, { argv: ['sleep', '114'], ...limits });
       await waitUntil('the command to run', async () => (await docker.top(id)).includes('sleep 114'));
@@ -244,7 +244,7 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
       expect((await running).exitCode).toBe(137);
     });
 
-    test('removed: an answer or a 404, never a hang', async () => {
+    test('if the container is removed, the exec returns an exit code or a 404 and does not hang', async () => {
       const id = await docker.run('acme/plain');
       const running = remote.engine.exec(id, { argv: ['sleep', '115'], ...limits });
       const outcome = running.then(
@@ -257,7 +257,7 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
     });
   });
 
-  test('a container that cannot run it is refused in Consul’s words', async () => {
+  test('an exec in a paused, stopped or removed container fails with Consul’s error message', async () => {
     const id = await docker.run('acme/plain');
     const exec = (container: string): Promise<ExecResult> =>
       remote.engine.exec(container, { argv: ['true'], ...limits });
@@ -270,7 +270,7 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
     await expect(exec(id)).rejects.toThrow(`create exec failed for unknown container ${id}`);
   });
 
-  test('no engine: the error says what to do', async () => {
+  test('without an engine, the error explains how to fix it', async () => {
     const { engine } = realEngine('unix:///tmp/portolan-no-such.sock');
     await expect(engine.exec('x', { argv: ['true'], ...limits })).rejects.toThrow(
       /^create exec failed for container x: no Docker engine at .*Start Docker/,

@@ -1,6 +1,6 @@
-// The shipped ECS files on a simulated container instance that nothing leads out of: the UserData script itself, the
-// task definitions as the ECS agent would start them, a real Docker engine, a real Consul server to be found by tag,
-// and the metadata service behind a real bridge with a real hop limit.
+// Tests the shipped ECS files on an isolated, simulated container instance. It runs the UserData script and starts the
+// task definitions as the ECS agent would. The Docker engine, the Consul server that is discovered by tag, the bridge
+// and the metadata hop limit are real.
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
@@ -19,10 +19,10 @@ import { realConsul } from './support/program-image.ts';
 
 const noEngine = engineSkipReason({ own: true }) ?? (await buildSkipReason());
 const consul = noEngine === undefined ? await realConsul() : { reason: noEngine };
-/** Retries sooner than by default, so that a test sees the second attempt. */
+/** Shortens the retry interval, so that a test can observe the second attempt. */
 const retrySoon = '-retry-interval=1s';
 
-/** Of each test, and of bringing everything up, on a machine that has other things to do (ms). */
+/** The timeout of each test and of the setup on a busy machine, in ms. */
 const limitMs = 240_000;
 
 describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, () => {
@@ -51,7 +51,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
 
   const log = (): Promise<string> => build.cli(['logs', 'portolan']);
 
-  /** Waits until the real server has the agent under this name at the instance's address. */
+  /** Waits until the Consul server lists the agent with this name at the instance's address. */
   async function joined(name: string): Promise<void> {
     let last = '';
     await waitUntil(
@@ -68,7 +68,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
   async function says(text: string | RegExp): Promise<string> {
     let last = '';
     await waitUntil(
-      () => `the agent to say ${text}\n${last}`,
+      () => `the agent to log ${text}\n${last}`,
       async () => {
         last = await log();
         return typeof text === 'string' ? last.includes(text) : text.test(last);
@@ -77,7 +77,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
     return last;
   }
 
-  /** A container with a published port is in the server's catalog, at the address of the instance. */
+  /** Verifies that a container with a published port appears in the server's catalog at the instance's address. */
   async function registers(): Promise<void> {
     await build.engine.run('--name', 'web', '-p', '8080:80', 'acme/one');
     await waitUntil('the service in the catalog of the server', async () => {
@@ -88,8 +88,8 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
     });
   }
 
-  test('nothing leads out of the network', async () => {
-    // The other end of the cable that the engine's namespace had before; then any address.
+  test('the test network is isolated', async () => {
+    // The first address is the former veth peer of the engine's namespace, and the second is arbitrary.
     for (const address of [build.engine.hostAddress.replace(/\.2$/, '.1'), '192.0.2.1']) {
       await expect(instance.inside('ping', '-c', '1', '-W', '1', address)).rejects.toThrow();
     }
@@ -97,9 +97,9 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
     expect(await instance.inside('curl', '-sS', '-m', '5', 'http://127.0.0.1:51678/v1/metadata')).toContain('harbour');
   });
 
-  describe('the user data', () => {
+  describe('the user data script', () => {
     test.each(['bridge', 'host'])(
-      'network %s: starts the agent, which is found by tag and registers',
+      'with network %s, the agent starts, joins by tag and registers containers',
       async (network) => {
         const said = await instance.userData({
           ECS_CLUSTER: 'harbour',
@@ -123,7 +123,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       },
     );
 
-    test('asks EC2 with the role of the instance, from where the agent is', async () => {
+    test('the agent calls EC2 with the instance role from inside its container', async () => {
       const before = instance.requests.length;
       await instance.userData({ PORTOLAN_JOIN: joinString, PORTOLAN_NETWORK: 'bridge' });
       await joined(instanceName);
@@ -135,7 +135,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       expect(said).not.toContain('instance-session');
     });
 
-    test('a second run changes nothing; another setting makes the agent leave and start anew', async () => {
+    test('a second run changes nothing, and a changed setting makes the agent leave and restart', async () => {
       const settings = { ECS_CLUSTER: 'harbour', PORTOLAN_JOIN: joinString, PORTOLAN_NETWORK: 'bridge' };
       const id = (): Promise<string> => build.engine.docker('inspect', '--format', '{{.Id}}', 'portolan');
       await instance.userData(settings);
@@ -161,12 +161,12 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
         const { Node } = (await instance.server(`/v1/catalog/node/${instanceName}`)) as {
           readonly Node: { readonly Meta: Readonly<Record<string, string>> | null };
         };
-        // Between its leave and its first sync the node is there without what the agent says of it.
+        // The node has no metadata between its leave and its first sync.
         return Node.Meta?.['quay'] === '7';
       });
     });
 
-    test('docker stop, as at the end of the instance, is a leave', async () => {
+    test('docker stop, as at instance shutdown, makes the agent leave gracefully', async () => {
       await instance.userData({ PORTOLAN_JOIN: joinString, PORTOLAN_NETWORK: 'bridge' });
       await joined(instanceName);
       await build.engine.docker('stop', 'portolan');
@@ -177,7 +177,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       );
     });
 
-    test('makes a server of the instance', async () => {
+    test('the script can configure the instance as a server', async () => {
       await instance.userData({ PORTOLAN_JOIN: '', PORTOLAN_ARGS: '-datacenter=own -server -bootstrap-expect=1' });
       let peers = '';
       await waitUntil(
@@ -195,18 +195,18 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
         { PORTOLAN_NETWORK: 'bridge', PORTOLAN_ARGS: '-server -bootstrap-expect=3' },
         'a server needs PORTOLAN_NETWORK=host',
       ],
-    ])('%o is refused', async (settings, reason) => {
+    ])('%o is rejected', async (settings, reason) => {
       await expect(instance.userData(settings)).rejects.toThrow(reason);
     });
 
-    test('an agent that does not start fails the script, with its last words', async () => {
+    test("the script fails with the agent's last log lines if the agent does not start", async () => {
       const wrong = instance.userData({ PORTOLAN_JOIN: joinString, PORTOLAN_ARGS: '-datacenter=not/one' });
       await expect(wrong).rejects.toThrow(/datacenter cannot be "not\/one"/);
     });
   });
 
-  describe('with a hop limit of 1, so that the metadata token does not pass the bridge', () => {
-    test('the user data still finds the address; the agent says what to set, and joins when it is', async () => {
+  describe('with a hop limit of 1, which blocks the metadata token at the bridge', () => {
+    test('the script still finds the address, and the agent logs the fix and joins once it is applied', async () => {
       await instance.setHopLimit(1);
       await instance.userData({
         PORTOLAN_JOIN: joinString,
@@ -220,7 +220,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       await joined(instanceName);
     });
 
-    test('on the host network nothing is different', async () => {
+    test('an agent on the host network is not affected', async () => {
       await instance.setHopLimit(1);
       await instance.userData({ PORTOLAN_JOIN: joinString, PORTOLAN_NETWORK: 'host' });
       await joined(instanceName);
@@ -228,7 +228,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
   });
 
   describe('as a task of a daemon service', () => {
-    /** What the ECS agent adds to a task with a role, and to each container where metadata files are switched on. */
+    /** The variables that the ECS agent sets for a task with a role. */
     const taskVariables = {
       AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: '/v2/credentials/7e6d',
       AWS_EXECUTION_ENV: 'AWS_ECS_EC2',
@@ -262,7 +262,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
         ),
         variables: {
           ...taskVariables,
-          // No name leads to the simulated API.
+          // The simulated API has no DNS name.
           AWS_ENDPOINT_URL_EC2: 'http://10.0.1.2',
           ...(options.metadataFile && {
             ECS_CONTAINER_METADATA_FILE: '/opt/ecs/metadata/1/ecs-container-metadata.json',
@@ -282,7 +282,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       });
     }
 
-    test('in a bridge: address from the metadata file, keys of the task; the hop limit does not matter', async () => {
+    test("a bridge task uses the metadata file's address and the task credentials, regardless of the hop limit", async () => {
       await instance.setHopLimit(1);
       const before = instance.requests.length;
       await startTask('task-definition-bridge.json', { metadataFile: true });
@@ -294,7 +294,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       await registers();
     });
 
-    test('on the host network: address of the interface, keys of the task', async () => {
+    test('a host network task uses the interface address and the task credentials', async () => {
       await instance.setHopLimit(1);
       const before = instance.requests.length;
       await startTask('task-definition-host.json', { metadataFile: true });
@@ -305,13 +305,13 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       await registers();
     });
 
-    test('in a bridge without the file: the address from the metadata service', async () => {
+    test('a bridge task without the metadata file gets its address from the metadata service', async () => {
       await startTask('task-definition-bridge.json', { metadataFile: false });
       await joined('harbour-1');
       expect(await log()).toMatch(/10\.0\.1\.10 \(from cloud metadata, EC2 instance metadata v2/);
     });
 
-    test('in a bridge without the file, with a hop limit of 1: says what to set', async () => {
+    test('a bridge task without the metadata file logs the fix if the hop limit is 1', async () => {
       await instance.setHopLimit(1);
       await startTask('task-definition-bridge.json', { metadataFile: false });
       const said = await says('--http-put-response-hop-limit 2, or set -advertise');

@@ -1,4 +1,4 @@
-// An engine over TCP with TLS, as DOCKER_HOST, DOCKER_TLS_VERIFY and DOCKER_CERT_PATH describe it.
+// Tests an engine over TCP with TLS, configured by DOCKER_HOST, DOCKER_TLS_VERIFY and DOCKER_CERT_PATH.
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,11 +13,11 @@ import { engineSkipReason, startEngine, type TestEngine } from './support/docker
 
 const skipped = engineSkipReason({ own: true });
 
-describe.skipIf(skipped !== undefined)('an engine behind TLS', () => {
+describe.skipIf(skipped !== undefined)('an engine with TLS', () => {
   let dir: string;
   let docker: TestEngine;
 
-  /** A certificate of the authority in `dir`; without `extension` the authority itself. */
+  /** Creates a certificate signed by the CA in `dir`. Without `extension`, it creates the CA itself. */
   function certificate(name: string, subject: string, extension?: string): void {
     const openssl = (...args: string[]): void => void execFileSync('openssl', args, { cwd: dir, stdio: 'ignore' });
     const key = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-keyout', `${name}-key.pem`];
@@ -55,7 +55,7 @@ describe.skipIf(skipped !== undefined)('an engine behind TLS', () => {
   beforeAll(async () => {
     dir = mkdtempSync(join(tmpdir(), 'portolan-engine-tls-'));
     certificate('ca', '/CN=test authority');
-    // The address is known only when the engine runs, so the certificate is for all it may get.
+    // The engine's address is not known yet, so the certificate lists every possible one.
     const addresses = Array.from({ length: 200 }, (_, slot) => `IP:10.213.${slot}.2`).join(',');
     certificate('server', '/CN=engine', `subjectAltName=${addresses}\nextendedKeyUsage=serverAuth\n`);
     certificate('cert', '/CN=client', 'extendedKeyUsage=clientAuth\n');
@@ -69,7 +69,7 @@ describe.skipIf(skipped !== undefined)('an engine behind TLS', () => {
     rmSync(dir, { recursive: true, force: true });
   });
 
-  test('is used with the certificates of DOCKER_CERT_PATH, execs included', async () => {
+  test('requests and execs use the certificates in DOCKER_CERT_PATH', async () => {
     const secure = engine({ DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH: dir });
     const id = await docker.run('acme/plain');
     expect((await secure.listContainers({ all: false })).map(({ Id }) => Id)).toEqual([id]);
@@ -77,11 +77,11 @@ describe.skipIf(skipped !== undefined)('an engine behind TLS', () => {
     expect(Buffer.from(result.output).toString()).toBe('safe\n');
   });
 
-  test('is used without verification with DOCKER_TLS', async () => {
+  test('DOCKER_TLS connects without verification', async () => {
     expect((await engine({ DOCKER_TLS: '1', DOCKER_CERT_PATH: dir }).info()).ID).not.toBe('');
   });
 
-  test('refuses plain HTTP and a client without certificate; the error says which', async () => {
+  test('plain HTTP and a client without a certificate are rejected with distinct errors', async () => {
     await expect(engine({}).info()).rejects.toThrow(/HTTP request to an HTTPS server/);
     const without = engine({ DOCKER_TLS: '1', DOCKER_CERT_PATH: '/nonexistent' });
     await expect(without.info()).rejects.toThrow(/no TLS connection/);

@@ -1,4 +1,4 @@
-// The engine port on a real engine: documents, events, replay, and what a daemon that dies does.
+// Tests the engine client against a real engine: documents, events, event replay and a daemon crash.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { EngineError, type EngineEvent } from '../../src/interfaces/index.ts';
 import { waitUntil } from '../helpers/wait.ts';
@@ -36,7 +36,7 @@ function subscribe(
 
 const cursor = (timeNano: string): string => `${timeNano.slice(0, -9)}.${timeNano.slice(-9)}`;
 
-describe.skipIf(skipped !== undefined)('the engine port', () => {
+describe.skipIf(skipped !== undefined)('the engine client', () => {
   let docker: TestEngine;
   let real: RealEngine;
 
@@ -67,7 +67,7 @@ describe.skipIf(skipped !== undefined)('the engine port', () => {
     await expect(real.engine.inspectContainer('nobody')).rejects.toMatchObject({ statusCode: 404 });
   });
 
-  test('gives events in order, filtered, and replays from an exact time', async () => {
+  test('delivers filtered events in order and replays them from an exact time', async () => {
     const feed = subscribe(real, { events: ['start', 'kill', 'die', 'pause', 'health_status'] });
     await feed.open;
     const id = await docker.run('--name', 'eventful', 'acme/health');
@@ -89,7 +89,7 @@ describe.skipIf(skipped !== undefined)('the engine port', () => {
     expect(await feed.ended).toMatchObject({ message: 'done' });
   });
 
-  test('400 execs push a die out of the replay buffer; subscribing and then listing still finds it', async () => {
+  test('subscribing and then listing detects an exit whose event 400 execs pushed out of the replay buffer', async () => {
     const noisy = await docker.run('--name', 'noisy', 'acme/plain');
     const gone = await docker.run('--name', 'gone', 'acme/plain');
     const feed = subscribe(real);
@@ -99,10 +99,10 @@ describe.skipIf(skipped !== undefined)('the engine port', () => {
     await docker.docker('pause', noisy);
     const last = (await waitUntil('an event', () => feed.events.at(-1))).timeNano;
     await docker.docker('unpause', noisy);
-    // The break: nobody listens.
+    // Disconnect, so that the following events are missed.
     feed.abort.abort(new Error('break'));
     await docker.docker('kill', gone);
-    // An exec that is created and not started emits its first event already, and takes no process.
+    // Creating an exec emits an event without starting a process.
     const path = `/containers/${noisy}/exec`;
     const create = { method: 'POST', path, body: { Cmd: ['true'] }, success: [201] } as const;
     for (let done = 0; done < 400; done++) await real.engine.request(create);
@@ -116,7 +116,7 @@ describe.skipIf(skipped !== undefined)('the engine port', () => {
     again.abort.abort(new Error('done'));
   });
 
-  test('a daemon that is killed breaks the stream, refuses with advice, and is found again', async () => {
+  test('reports a killed daemon as a stream error and with advice, and reconnects after its restart', async () => {
     const id = await docker.run('--name', 'survivor', 'acme/plain');
     const feed = subscribe(real);
     await feed.open;

@@ -1,5 +1,6 @@
-// An agent in a container of its own, as in a compose file: what it registers answers where it says, from everywhere on
-// the host; and it says what to set as soon as another host is there that cannot reach it.
+// Tests an agent that runs in its own container, as in a Compose file. The addresses that it registers must be
+// reachable from everywhere on the host. When an agent on another host joins and cannot reach them, it must log the
+// setting to use.
 import { execFile } from 'node:child_process';
 import { basename, dirname } from 'node:path';
 import { promisify } from 'node:util';
@@ -50,7 +51,7 @@ describe.skipIf(skip)('an agent in a bridged container', () => {
     });
   }
 
-  /** What httpd says about its health, asked from inside a container. */
+  /** Requests httpd's health page from inside a container. */
   const askFrom = async (container: string, { Address, Port }: Service): Promise<string> => {
     const request = `printf 'GET /health HTTP/1.0\\r\\n\\r\\n' | nc -w 5 ${Address} ${Port}`;
     return (await engine.docker('exec', container, 'sh', '-c', request)).split('\n').at(-1)!;
@@ -60,7 +61,7 @@ describe.skipIf(skip)('an agent in a bridged container', () => {
     return stdout + stderr;
   };
 
-  test('registers published ports where they answer the host and the containers of every network', async () => {
+  test('registers published ports at an address that the host and the containers of every network can reach', async () => {
     await startAgent('agent', 8500, '-dev');
     const web = await webOf('agent', 8500);
     expect(web.Port).toBe(8081);
@@ -71,12 +72,12 @@ describe.skipIf(skip)('an agent in a bridged container', () => {
     ]);
     expect(stdout).toBe('well\n');
     const log = await logOf('agent');
-    // In the banner, or later when the engine was too busy to answer at once.
+    // The address is in the banner, or in a later line if the engine was too busy to respond at startup.
     expect(log).toMatch(new RegExp(`${web.Address}.*gateway of network shop_default`));
     expect(log.match(/\[WARN\].*/g)).toEqual([expect.stringContaining('the HTTP API listens beyond loopback')]);
   });
 
-  test('on the host, -bind decides for gossip, catalog, services and banner alike', async () => {
+  test('on the host, -bind sets the address for gossip, the catalog, services and the banner', async () => {
     const second = engine.hostAddress.replace(/\d+$/, '77');
     await run('ip', ['-n', basename(engine.netns), 'address', 'add', `${second}/24`, 'dev', engine.hostInterface]);
     const agent = new AgentProcess({
@@ -100,7 +101,7 @@ describe.skipIf(skip)('an agent in a bridged container', () => {
     }
   });
 
-  test('names the setting when an agent of another host is in its pool; with it, everybody is told the host', async () => {
+  test("suggests -advertise when an agent on another host joins, and registers the host's address once it is set", async () => {
     const outside = engine.hostAddress.replace(/\d+$/, '1');
     const server = new AgentProcess({
       ports: { http: 21_520, dns: 21_620 },

@@ -1,4 +1,5 @@
-// The image as users run it: built by Docker's classic builder, read-only, no capability, not root.
+// Tests the image as users run it: built with Docker's classic builder, read-only, without capabilities and as a
+// non-root user.
 import { execFile } from 'node:child_process';
 import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -12,9 +13,9 @@ import { engineSkipReason, type TestEngine } from './support/dockerd.ts';
 const run = promisify(execFile);
 const skip = (engineSkipReason({ own: true }) ?? (await buildSkipReason())) !== undefined;
 const hardened = ['--read-only', '--cap-drop', 'ALL', '--security-opt', 'no-new-privileges'];
-/** Fewer seconds until the first verdict than in the image; the command is the image's. */
+/** Shortens the health check interval. The command is still the image's. */
 const quickHealth = ['--health-interval', '500ms'];
-/** After so long `docker stop` kills (s): an exit code of 0 says that the agent needed less. */
+/** The `docker stop` timeout, in seconds. Exit code 0 shows that the agent exited before it was killed. */
 const stopLimitS = '2';
 /** The only warning that `-client 0.0.0.0` without ACLs may cause. */
 const exposedApiWarning: unknown = expect.stringContaining('the HTTP API listens beyond loopback');
@@ -64,7 +65,7 @@ describe.skipIf(skip)('the image', () => {
   async function says(container: string, text: string | RegExp): Promise<string> {
     let last = '';
     await waitUntil(
-      () => `${container} to say ${text}\n${last}`,
+      () => `${container} to log ${text}\n${last}`,
       async () => {
         last = await log(container);
         return typeof text === 'string' ? last.includes(text) : text.test(last);
@@ -73,7 +74,7 @@ describe.skipIf(skip)('the image', () => {
     return last;
   }
 
-  test('runs as a user of its own with the group of the socket, without capabilities, on a read-only root', async () => {
+  test("runs as a dedicated user in the socket's group, without capabilities and with a read-only root", async () => {
     const group = await build.socketGroup();
     await engine.run('--name', 'hardened', ...hardened, ...quickHealth, ...socketFlags, 'portolan');
     await healthy('hardened');
@@ -95,12 +96,15 @@ describe.skipIf(skip)('the image', () => {
     expect(said.match(/\[WARN\].*/g)).toEqual([exposedApiWarning]);
   });
 
-  test('its init reaps what outlives its parent', async () => {
+  test('the init process reaps orphaned processes', async () => {
     await inside('hardened', 'sh', '-c', '(sleep 0.1 &)');
-    await waitUntil('no process of that name', async () => !(await inside('hardened', 'ps')).includes('sleep'));
+    await waitUntil(
+      'the orphaned process to be reaped',
+      async () => !(await inside('hardened', 'ps')).includes('sleep'),
+    );
   });
 
-  test('registers a published port with the address it is given, and leaves cleanly at docker stop', async () => {
+  test('registers a published port with the advertised address and leaves gracefully on docker stop', async () => {
     const advertise = ['agent', '-dev', '-client', '0.0.0.0', '-advertise', engine.hostAddress];
     const kept = ['-v', 'kept:/portolan/data'];
     await engine.run(
@@ -162,7 +166,7 @@ describe.skipIf(skip)('the image', () => {
     await engine.docker('rm', '-fv', 'second');
   });
 
-  test("the README's line keeps keys, ACLs and services over a restart", async () => {
+  test("the README's command preserves keys, ACLs and services across a restart", async () => {
     const readme = await readFile(join(repository, 'README.md'), 'utf8');
     const line = /^docker run -d --name portolan [^`]*/m.exec(readme)![0];
     const here = line
@@ -187,7 +191,7 @@ describe.skipIf(skip)('the image', () => {
     await engine.docker('rm', '-fv', 'portolan', 'web');
   });
 
-  test('on the host network it finds the address of the host itself', async () => {
+  test("detects the host's address on the host network", async () => {
     await engine.run('--name', 'web', '-p', '8080:80', 'acme/one');
     const host = [...hardened, ...quickHealth, ...socketFlags, '--network', 'host'];
     await engine.run('--name', 'host', ...host, 'portolan', 'agent', '-dev');
@@ -200,7 +204,7 @@ describe.skipIf(skip)('the image', () => {
     await engine.docker('rm', '-fv', 'host', 'web');
   });
 
-  test('without the group of the socket it says what to add, and serves all the same', async () => {
+  test("without the socket's group, the agent logs the flag to add and still serves requests", async () => {
     const [flag, mount] = socketFlags;
     await engine.run(
       '--name',
@@ -229,10 +233,10 @@ describe.skipIf(skip)('the image', () => {
     await engine.docker('rm', '-fv', id);
   });
 
-  test.each(['PORTOLAN', 'CONSUL'])('%s_BIND_INTERFACE and _CLIENT_INTERFACE name interfaces', async (prefix) => {
+  test.each(['PORTOLAN', 'CONSUL'])('%s_BIND_INTERFACE and _CLIENT_INTERFACE select interfaces', async (prefix) => {
     const interfaces = ['-e', `${prefix}_BIND_INTERFACE=eth0`, '-e', `${prefix}_CLIENT_INTERFACE=eth0`];
     const id = await engine.run(...hardened, ...quickHealth, ...interfaces, 'portolan', 'agent', '-dev');
-    // HEALTHCHECK asks on loopback, which is served besides.
+    // The HEALTHCHECK uses loopback, where the agent also listens.
     await healthy(id);
     const address = await inspect(id, '{{.NetworkSettings.Networks.bridge.IPAddress}}');
     const nodes = await api<{ Address: string }[]>(id, '/v1/catalog/nodes');
@@ -241,7 +245,7 @@ describe.skipIf(skip)('the image', () => {
     await engine.docker('rm', '-fv', id);
   });
 
-  test('an interface that is not there ends the start with those that are', async () => {
+  test('an unknown interface fails startup with a list of the existing interfaces', async () => {
     const refused = build.cli(['run', '--rm', '-e', 'CONSUL_BIND_INTERFACE=eth7', 'portolan']);
     await expect(refused).rejects.toThrow(/BIND_INTERFACE=eth7: there is no such interface.* eth0 +lo/);
   });
@@ -260,7 +264,7 @@ describe.skipIf(skip)('the image', () => {
     }
   });
 
-  test('any other command of the command line runs as it is', async () => {
+  test('other CLI commands run unchanged', async () => {
     expect(await build.cli(['run', '--rm', ...hardened, 'portolan', 'version'])).toMatch(/^Portolan v?\d+\.\d+\.\d+/);
   });
 });

@@ -1,5 +1,5 @@
-// What the catalog and DNS give out answers, from where the documentation says it does: containers as people run them,
-// agents as people run them, and everybody who may ask.
+// Verifies that the addresses in the catalog and in DNS are reachable from the places that the documentation states,
+// for every combination of container setup, agent placement and client location.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type AgentTitle, type Placement, placements } from './matrix/agents.ts';
 import { type Row, rows, type Where } from './matrix/rows.ts';
@@ -11,16 +11,17 @@ import type { Explained } from './support/registered.ts';
 import type { Catalogued, Watcher } from './support/watcher.ts';
 
 /**
- * Who reaches what the catalog gives out. README and docs quote this table.
+ * The client locations that can reach each kind of address. The README and the docs quote this table.
  *
- * UDP between containers of one host and a port published on all addresses is a gap of Docker's: the answer comes from
- * another address than the one that was asked. On one address (`-p 192.0.2.1:53:53/udp`) there is no such gap.
+ * Docker has a known limitation with UDP between containers on one host if the port is published on all addresses: the
+ * reply comes from a different address than the request was sent to. A port that is published on one address (`-p
+ * 192.0.2.1:53:53/udp`) is not affected.
  */
 const reach = {
   'port of the host': ['the host', 'a container on its network', 'a container on another network', 'another host'],
   'port of the host, UDP': ['the host', 'another host'],
   'port of the host, IPv6': ['the host', 'a container with IPv6', 'another host'],
-  // The agent is in a container of its own, and nobody has told it where its host is.
+  // The agent runs in its own container, and the host's address is not configured.
   'port of the host, seen from a container': [
     'the host',
     'a container on its network',
@@ -36,12 +37,12 @@ type Who = (typeof reach)[keyof typeof reach][number];
 
 const skip = (engineSkipReason({ own: true }) ?? (await buildSkipReason())) !== undefined;
 const titles = Object.keys(placements) as AgentTitle[];
-/** Of bringing everything up on a machine that has other things to do (ms). */
+/** The setup timeout on a busy machine, in ms. */
 const startLimitMs = 300_000;
-/** What an agent has not done by then, it does not do (ms). */
+/** The time for an agent to reach the expected state, in ms. */
 const settleLimitMs = 15_000;
 
-describe.skipIf(skip)('what the catalog gives out answers', () => {
+describe.skipIf(skip)('addresses in the catalog are reachable', () => {
   let world: World;
 
   beforeAll(async () => {
@@ -61,7 +62,7 @@ describe.skipIf(skip)('what the catalog gives out answers', () => {
       explained = await watcher.explain();
     });
 
-    test.each(rows.filter(({ leftOut }) => leftOut))('$title: left out, with what to set', async (row) => {
+    test.each(rows.filter(({ leftOut }) => leftOut))('$title: skipped, with a suggested setting', async (row) => {
       expect(
         await settled(
           () => watcher.services(world.idOf(row.name)),
@@ -73,11 +74,11 @@ describe.skipIf(skip)('what the catalog gives out answers', () => {
       expect(told.skipped.map(({ reason, hint }) => `${reason}; ${hint}`).join('\n')).toMatch(row.leftOut!);
     });
 
-    test.each(rows.filter(({ answers }) => answers))('$title: answers', (row) => everybodyHears(title, row));
+    test.each(rows.filter(({ answers }) => answers))('$title: reachable', (row) => everybodyHears(title, row));
   });
 
-  // Last: an engine in a swarm knows more about itself.
-  describe("published through swarm's mesh", () => {
+  // This runs last, because joining a swarm changes what the engine reports about itself.
+  describe("published through swarm's routing mesh", () => {
     const row: Row = {
       title: '',
       name: 'meshed',
@@ -99,12 +100,15 @@ describe.skipIf(skip)('what the catalog gives out answers', () => {
       ({ length }) => length === names.length,
     );
     const heard = await Promise.all(services.map((service) => hearsOf(title, service, row)));
-    // Each instance is one container port, whoever asks and at whichever of its addresses.
+    // Each instance must lead to one container port, from every client and at each of its addresses.
     const said = heard.flatMap((answers) => [...new Set(answers.map(({ answer }) => answer))]).sort();
     expect(said, JSON.stringify(heard, undefined, 1)).toEqual(names);
   }
 
-  /** What everybody hears who is promised an answer, at each address that the catalog and DNS have. */
+  /**
+   * Requests each address in the catalog and in DNS from every location that should reach it, and returns the
+   * responses.
+   */
   async function hearsOf(
     title: AgentTitle,
     service: Catalogued,
@@ -157,7 +161,7 @@ function whereIs(who: Who, row: Row): Where {
   }
 }
 
-/** Waits until `look` gives what is expected; the last thing seen otherwise, for the assertion to show. */
+/** Polls until the value satisfies `good`. On timeout, returns the last value so that the assertion can show it. */
 async function settled<T>(look: () => Promise<T>, good: (value: T) => boolean): Promise<T> {
   let last = await look();
   const end = performance.now() + settleLimitMs;

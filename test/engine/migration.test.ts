@@ -1,5 +1,5 @@
-// The walk of docs/migration.md on one of two hosts: from Consul's client agent and a registrator to Portolan, and back.
-// Somebody asks the servers all the time for what runs on both, and never gets an empty or a wrong answer.
+// Follows docs/migration.md on one of two hosts, from a Consul client agent with a registrator to Portolan and back. A
+// client continuously queries the servers for the services on both hosts and must never get an empty or wrong response.
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { request } from 'node:http';
@@ -14,10 +14,10 @@ import { consulPath, RegistratorProcess } from './support/registrator-process.ts
 
 const consul = engineSkipReason({ own: true }) === undefined ? consulPath() : undefined;
 const ports = { http: 21_600, dns: 21_700, lan: 21_800, server: 21_900 };
-/** Between two questions, ms. */
+/** The delay between two queries, in ms. */
 const askEveryMs = 10;
 const settleLimitMs = 30_000;
-/** The other host; nobody connects to it. */
+/** The address of the other host. Nothing connects to it. */
 const other = '192.0.2.1:80';
 
 interface Instance {
@@ -44,14 +44,14 @@ function ask<T>(host: string, method: string, path: string, body?: unknown): Pro
   });
 }
 
-/** A client that asks the servers for one service without a pause, and keeps every answer that is not the right one. */
+/** A client that continuously queries the servers for one service and records every incorrect response. */
 class Customer {
   readonly wrong: string[] = [];
   answers = 0;
   readonly #done: Promise<void>;
   #stopped = false;
 
-  /** @param right where the service is, always or at times. */
+  /** @param right The valid addresses of the service. */
   constructor(server: string, service: string, right: readonly string[]) {
     this.#done = (async () => {
       while (!this.#stopped) {
@@ -71,14 +71,14 @@ class Customer {
   }
 }
 
-describe.skipIf(consul === undefined)('one host moves from Consul and registrator to Portolan', () => {
+describe.skipIf(consul === undefined)('migrating one host from Consul and registrator to Portolan', () => {
   const directory = mkdtempSync(join(tmpdir(), 'portolan-migration-'));
   const programs: Program[] = [];
   let engine: TestEngine;
   let server: string;
   let customers: Customer[] = [];
 
-  /** Starts an agent; what both programs are told is the same. */
+  /** Starts an agent. Consul and Portolan get the same arguments. */
   function agent(program: readonly string[], address: string, dataDir: string, ...more: readonly string[]): Program {
     const [path = '', ...first] = program;
     const args = [
@@ -92,7 +92,7 @@ describe.skipIf(consul === undefined)('one host moves from Consul and registrato
       `-serf-lan-port=${ports.lan}`,
       `-server-port=${ports.server}`,
       '-serf-wan-port=-1',
-      // Consul would ask its makers for news.
+      // Otherwise Consul would contact HashiCorp to check for updates.
       '-hcl=disable_update_check = true',
       ...more,
     ];
@@ -118,17 +118,20 @@ describe.skipIf(consul === undefined)('one host moves from Consul and registrato
       .join();
   };
 
-  /** Waits until the servers have both services at both hosts, here by Portolan or by somebody else. */
+  /**
+   * Waits until the servers list both services on both hosts. `by` states whether Portolan registered this host's
+   * services.
+   */
   const settled = (by: '' | ' by Portolan'): Promise<unknown> =>
     waitUntil(
-      () => `the services to be there\n${programs.map(({ log }) => log.slice(-3000)).join('\n--\n')}`,
+      () => `the services to be registered\n${programs.map(({ log }) => log.slice(-3000)).join('\n--\n')}`,
       async () =>
         (await places('one')) === [`${engine.hostAddress}:8601${by}`, other].sort().join() &&
         (await places('health')) === [`${engine.hostAddress}:8602${by}`, other].sort().join(),
       settleLimitMs,
     );
 
-  /** Registers what is there as registrator does, which knows no marks. */
+  /** Registers the existing services again without ownership metadata, as gliderlabs/registrator does. */
   const unmark = async (): Promise<void> => {
     const held = await ask<Record<string, Instance['Service']>>(engine.hostAddress, 'GET', '/v1/agent/services');
     for (const { ID, Service: Name, Address, Port } of Object.values(held)) {
@@ -173,7 +176,7 @@ describe.skipIf(consul === undefined)('one host moves from Consul and registrato
     rmSync(directory, { recursive: true, force: true });
   });
 
-  test('there and back, with an answer at every moment', async () => {
+  test('services stay discoverable during the migration and the rollback', async () => {
     const here = engine.hostAddress;
     const agentOfHost = `-http-addr=${here}:${ports.http}`;
     const old = agent(inside(consul!), here, 'consul', ...client());
@@ -185,11 +188,11 @@ describe.skipIf(consul === undefined)('one host moves from Consul and registrato
     await ask(here, 'PUT', '/v1/agent/service/register', { Name: 'by-hand', Port: 5432 });
     await settled('');
     const env = { ...process.env, DOCKER_HOST: engine.host };
-    // Exit code 0, or it throws.
+    // This throws unless the exit code is 0.
     execFileSync(process.execPath, [bundle, 'compare', ...flags(), agentOfHost], { env });
     const offered = (program: string, ...first: readonly string[]): string =>
       execFileSync(program, [...first, 'catalog', 'services', agentOfHost, '-node=shop-host']).toString();
-    await waitUntil('all three', () => offered(consul!).trim().split('\n').length === 3);
+    await waitUntil('three services', () => offered(consul!).trim().split('\n').length === 3);
     const before = offered(consul!);
     customers = [
       new Customer(server, 'one', [`${here}:8601`, other]),

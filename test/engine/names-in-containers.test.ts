@@ -1,4 +1,4 @@
-// Containers find services by name when the agent is set up as the manual says.
+// Verifies that containers can resolve services by name when the agent is configured as the manual describes.
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -9,7 +9,7 @@ import { engineSkipReason, startEngine, type TestEngine } from './support/docker
 
 const page = resolve(import.meta.dirname, '../../docs/http-and-dns.md');
 
-describe.skipIf(engineSkipReason({ own: true }) !== undefined)('an agent that answers containers', () => {
+describe.skipIf(engineSkipReason({ own: true }) !== undefined)('an agent that serves DNS to containers', () => {
   let folder: string;
   let engine: TestEngine;
   let agent: AgentProcess;
@@ -37,11 +37,11 @@ describe.skipIf(engineSkipReason({ own: true }) !== undefined)('an agent that an
     await rm(folder, { recursive: true, force: true });
   });
 
-  test.each(['bridge', 'net-of-its-own'])('on the network %s', async (network) => {
+  test.each(['bridge', 'net-of-its-own'])('a container on the network %s resolves a service', async (network) => {
     if (network !== 'bridge') await engine.docker('network', 'create', network);
     const gateway = await engine.docker('network', 'inspect', 'bridge', '-f', '{{(index .IPAM.Config 0).Gateway}}');
     const ask = ['run', '--rm', `--network=${network}`, `--dns=${gateway}`, 'acme/plain', 'nslookup'];
-    const answer = await waitUntil('the name to be known', () =>
+    const answer = await waitUntil('the name to resolve', () =>
       engine.docker(...ask, 'shop.service.consul').catch(() => undefined),
     );
     expect(answer).toContain(engine.hostAddress);

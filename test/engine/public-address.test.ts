@@ -1,4 +1,4 @@
-// The quick start on a rented server: the host's only address is public, and Docker's bridges are private.
+// Tests the quick start on a host whose only address is public, while Docker's bridges have private addresses.
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -7,7 +7,7 @@ import { waitUntil } from '../helpers/wait.ts';
 import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
 
 const run = promisify(execFile);
-/** From a range that is reserved for documentation. It exists only in the engine's network namespace. */
+/** This address is from a documentation range and exists only in the engine's network namespace. */
 const publicAddress = '198.51.100.10';
 
 describe.skipIf(engineSkipReason({ own: true }) !== undefined)('a host whose only address is public', () => {

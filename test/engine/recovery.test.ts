@@ -1,5 +1,5 @@
-// What must hold after anything dies: the catalog equals the engine, nothing missing, no ghost. Every test ends by
-// comparing the two, so it fails on either side of the difference.
+// Verifies that the catalog matches the engine after a crash, with no missing or stale services. Every test ends by
+// comparing the two in both directions.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { seedOr } from '../helpers/settings.ts';
@@ -8,12 +8,12 @@ import { waitUntil } from '../helpers/wait.ts';
 import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
 
 const skip = engineSkipReason({ own: true }) !== undefined;
-/** After its restart the agent has so long to agree with the engine (ms). */
+/** The time that a restarted agent has to match the engine, in ms. */
 const agreeLimitMs = 2_000;
-/** Starting the agent itself on a loaded two-core machine (ms), before that clock runs. */
+/** The longer limit for slow operations on a busy two-core machine, in ms. */
 const settleLimitMs = 20_000;
 
-describe.skipIf(skip)('the catalog equals the engine', () => {
+describe.skipIf(skip)('the catalog matches the engine', () => {
   let engine: TestEngine;
   let agent: AgentProcess;
 
@@ -34,7 +34,7 @@ describe.skipIf(skip)('the catalog equals the engine', () => {
     await engine?.close();
   });
 
-  /** IDs that must be there: of every running container, by its own SERVICE_ID or its name. */
+  /** Returns the expected ID for each running container, from its SERVICE_ID or its name. */
   async function expected(): Promise<readonly string[]> {
     const names = await engine.docker('ps', '--format', '{{.Names}}|{{.Label "SERVICE_ID"}}');
     return names
@@ -47,7 +47,7 @@ describe.skipIf(skip)('the catalog equals the engine', () => {
       .sort();
   }
 
-  /** IDs that are there, without the host's part. */
+  /** Returns the registered IDs without the host name prefix. */
   async function actual(path: string): Promise<readonly string[]> {
     const { json } = await agent.get(path);
     const services = (path.includes('catalog') ? (json as { Services: object }).Services : json) as object;
@@ -79,7 +79,7 @@ describe.skipIf(skip)('the catalog equals the engine', () => {
     Array.from({ length: count }, (_, i) => `${prefix}${i}`);
 
   async function startAll(list: readonly string[], ...args: readonly string[]): Promise<void> {
-    // Four at a time: the engine is no faster with more.
+    // Start four at a time, because the engine is no faster with more.
     const queue = [...list];
     const worker = async (): Promise<void> => {
       for (let name = queue.shift(); name !== undefined; name = queue.shift()) {
@@ -120,17 +120,17 @@ describe.skipIf(skip)('the catalog equals the engine', () => {
     await removeAll();
   }, 300_000);
 
-  test('after 200 starts at once', async () => {
+  test('after 200 containers start concurrently', async () => {
     await startAll(names(200, 'many'));
     await agree(settleLimitMs);
   }, 300_000);
 
-  test('after 500 random restarts of those', async () => {
+  test('after 500 random restarts of those containers', async () => {
     const random = new SeededRandom(seedOr(12));
     const worker = async (): Promise<void> => {
       for (let done = 0; done < 125; done += 5) {
         const chosen = Array.from({ length: 5 }, () => `many${Math.floor(random.next() * 200)}`);
-        // Two workers may take the same container at once; the engine then refuses one of them.
+        // Two workers may pick the same container, in which case the engine rejects one request.
         await engine.docker('restart', '-t', '0', ...chosen).catch(() => '');
       }
     };
@@ -160,7 +160,7 @@ describe.skipIf(skip)('the catalog equals the engine', () => {
   }, 120_000);
 });
 
-describe.skipIf(skip)('the catalog equals the engine under live-restore', () => {
+describe.skipIf(skip)('the catalog matches the engine with live-restore', () => {
   test('when containers die while the daemon is down', async () => {
     const engine = await startEngine({ own: true, liveRestore: true });
     const agent = new AgentProcess({
@@ -180,7 +180,7 @@ describe.skipIf(skip)('the catalog equals the engine under live-restore', () => 
       await waitUntil('three services', async () => (await registered()) === 3);
       const pid = Number(await engine.docker('inspect', '-f', '{{.State.Pid}}', ids[0]!));
       await engine.stopDaemon();
-      // Containers went on; the agent does not drop what it cannot see.
+      // The containers keep running, and the agent keeps their services while the engine is unreachable.
       expect(await registered()).toBe(3);
       process.kill(pid, 'SIGKILL');
       await new Promise((resolve) => setTimeout(resolve, 500));

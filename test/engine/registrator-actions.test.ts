@@ -1,5 +1,4 @@
-// What users do to running containers and what the catalog makes of it, on a real engine; and `portolan registrator
-// explain` beside it.
+// Tests how user actions on containers affect the catalog and `portolan registrator explain`, on a real engine.
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
 import { engineSkipReason } from './support/dockerd.ts';
@@ -23,7 +22,7 @@ describe.skipIf(skip)('user actions', () => {
   afterEach(async () => {
     await waitUntil('all containers gone', async () => {
       const ids = (await world.engine.docker('ps', '-aq')).split('\n').filter((id) => id !== '');
-      // One that removes itself at this moment is refused.
+      // The engine rejects the removal of a container that is already being removed.
       if (ids.length > 0) await world.engine.docker('rm', '-f', ...ids).catch(() => '');
       return ids.length === 0;
     });
@@ -39,7 +38,7 @@ describe.skipIf(skip)('user actions', () => {
 
   const docker = (...args: string[]): Promise<string> => world.engine.docker(...args);
 
-  /** A container that starts now is registered only after what the engine reported before was seen. */
+  /** Waits until the agent has processed all earlier events, by starting a container and waiting for its service. */
   async function fence(): Promise<void> {
     const later = await world.run('fence', '-P', 'acme/one');
     await world.instances(later, 1);
@@ -47,7 +46,7 @@ describe.skipIf(skip)('user actions', () => {
     await world.instances(later, 0);
   }
 
-  /** Lines of the agent about registering and deregistering for one container, in order. */
+  /** Returns the agent's registration and deregistration log entries for one container, in order. */
   function deeds({ name }: Container): readonly string[] {
     const line = new RegExp(`((?:de)?registered): service=(\\S+)(?: .*)? container=${name}$`);
     return world.agent.log.split('\n').flatMap((text) => line.exec(text)?.slice(1, 3).join(' ') ?? []);
@@ -60,7 +59,7 @@ describe.skipIf(skip)('user actions', () => {
     );
   }
 
-  test('docker create: nothing until start', async () => {
+  test('a created container is not registered until it starts', async () => {
     const id = await docker('create', '--name', 'waiting', '-p', '8100:80', 'acme/one');
     const container = { id, name: 'waiting' };
     await fence();
@@ -72,7 +71,7 @@ describe.skipIf(skip)('user actions', () => {
     expect(await world.instances(container, 1)).toMatchObject([{ id: '80', port: 8100 }]);
   });
 
-  test('rename: the new ID stands before the old one goes', async () => {
+  test('after a rename, the new ID is registered before the old one is removed', async () => {
     const before = await world.run('before', '-p', '8101:80', 'acme/one');
     await world.instances(before, 1);
     await docker('rename', 'before', 'after');
@@ -82,7 +81,7 @@ describe.skipIf(skip)('user actions', () => {
       (found) => found.length === 1 && found[0]!.id === '80',
     );
     expect(service).toMatchObject({ id: '80', name: 'one', port: 8101 });
-    // The log may arrive a little later than the answer.
+    // The log output may arrive slightly later than the HTTP response.
     const log = await world.settled(
       () => Promise.resolve(deeds(after)),
       ({ length }) => length === 2,
@@ -90,7 +89,7 @@ describe.skipIf(skip)('user actions', () => {
     expect(log).toEqual([`registered ${hostName}:after:80`, `deregistered ${hostName}:before:80`]);
   });
 
-  test('stop: removed; start: added with its new random port', async () => {
+  test('stop removes the service, and start registers it with its new random port', async () => {
     const container = await world.run('stopper', '-P', 'acme/one');
     await world.instances(container, 1);
     await docker('stop', '-t', '0', container.id);
@@ -101,7 +100,7 @@ describe.skipIf(skip)('user actions', () => {
     expect(`${service!.port}`).toBe((await docker('port', 'stopper', '80/tcp')).split('\n')[0]!.split(':')[1]);
   });
 
-  test('restart: there again, with the port it has now', async () => {
+  test("after a restart, the service has the container's current port", async () => {
     const container = await world.run('restarter', '-P', 'acme/one');
     await world.instances(container, 1);
     await docker('restart', '-t', '0', container.id);
@@ -113,7 +112,7 @@ describe.skipIf(skip)('user actions', () => {
     expect(found).toMatchObject([{ id: '80', port }]);
   });
 
-  test('kill -s HUP: nothing', async () => {
+  test('kill -s HUP does not affect the service', async () => {
     const container = await world.run('reloader', '-p', '8102:80', 'acme/plain');
     await world.instances(container, 1);
     await docker('kill', '-s', 'HUP', container.id);
@@ -122,14 +121,14 @@ describe.skipIf(skip)('user actions', () => {
     expect(deeds(container)).toEqual([`registered ${hostName}:reloader:80`]);
   });
 
-  test('rm -f: removed', async () => {
+  test('rm -f removes the service', async () => {
     const container = await world.run('removed', '-p', '8103:80', 'acme/one');
     await world.instances(container, 1);
     await docker('rm', '-f', container.id);
     await world.instances(container, 0);
   });
 
-  test('the name given to another container at once: the ID is its own', async () => {
+  test('a new container that immediately reuses a name takes over the service ID', async () => {
     const first = await world.run('twin', '-p', '8104:80', 'acme/one');
     await world.instances(first, 1);
     await docker('rm', '-f', first.id);
@@ -138,7 +137,7 @@ describe.skipIf(skip)('user actions', () => {
     expect(await world.services(first)).toEqual([]);
   });
 
-  test('crash, exit 3, --rm: removed in mode always', async () => {
+  test('a container with --rm that exits with code 3 is deregistered in mode always', async () => {
     const waits = 'while [ ! -e /tmp/go ]; do sleep 0.1; done; exit 3';
     const container = await world.run('crasher', '--rm', '-p', '8106:80', 'acme/one', 'sh', '-c', waits);
     await world.instances(container, 1);
@@ -146,17 +145,17 @@ describe.skipIf(skip)('user actions', () => {
     await world.instances(container, 0);
   });
 
-  test('out of memory: removed, and said', async () => {
+  test('a container that runs out of memory is deregistered, and the cause is logged', async () => {
     const grows = 'while [ ! -e /tmp/go ]; do sleep 0.1; done; x=a; while true; do x=$x$x; done';
     const container = await world.run('eater', '-m', '16m', '-p', '8107:80', 'acme/one', 'sh', '-c', grows);
     await world.instances(container, 1);
     await docker('exec', container.id, 'touch', '/tmp/go');
     await world.instances(container, 0);
     expect(await docker('inspect', '-f', '{{.State.OOMKilled}} {{.State.ExitCode}}', container.id)).toBe('true 137');
-    await waitUntil('the line about it', () => /ran out of memory: container=eater/.test(world.agent.log));
+    await waitUntil('the out-of-memory log line', () => /ran out of memory: container=eater/.test(world.agent.log));
   });
 
-  test('pause: critical while frozen; unpause reverts', async () => {
+  test('the service is critical while the container is paused and recovers on unpause', async () => {
     const container = await world.run('frozen', '-p', '8108:80', 'acme/one');
     await world.instances(container, 1);
     await docker('pause', container.id);
@@ -185,7 +184,7 @@ describe.skipIf(skip)('user actions', () => {
     expect(await world.services(container)).toHaveLength(1);
   });
 
-  test('network connect and disconnect: the address follows', async () => {
+  test('network connect and disconnect update the address', async () => {
     const container = await world.run(
       'traveller',
       '--network=n1',
@@ -218,14 +217,14 @@ describe.skipIf(skip)('user actions', () => {
     const turns = async (): Promise<number> => Number(await docker('inspect', '-f', '{{.RestartCount}}', container.id));
     const seen = await turns();
     const before = deeds(container).filter((deed) => deed.startsWith('deregistered')).length;
-    await waitUntil('two more turns', async () => {
+    await waitUntil('two more restarts', async () => {
       expect(await world.services(container)).toHaveLength(1);
       return (await turns()) >= seen + 2;
     });
     expect(deeds(container).filter((deed) => deed.startsWith('deregistered'))).toHaveLength(before);
   });
 
-  test('recreation as compose does it: one clean replacement', async () => {
+  test('a Compose-style recreation replaces the service without leftovers', async () => {
     const old = await world.run('web', '-p', '8110:80', 'acme/one');
     await world.instances(old, 1);
     const id = await docker('create', '--name', 'deadbeef_web', '-p', '8110:80', 'acme/one');
@@ -237,7 +236,7 @@ describe.skipIf(skip)('user actions', () => {
     expect(Object.keys((await world.agent.get('/v1/agent/services')).json as object)).toEqual([`${hostName}:web:80`]);
   });
 
-  test('the owner of a network stops: what uses its network goes', async () => {
+  test('stopping a network owner deregisters the containers that share its network', async () => {
     const owner = await world.run('owner', '-p', '8111:80', 'acme/plain');
     const guest = await world.run('guest', '--network', 'container:owner', 'acme/one');
     await world.instances(guest, 1);
@@ -250,7 +249,7 @@ describe.skipIf(skip)('user actions', () => {
     await world.instances(guest, 1);
   });
 
-  test('two containers ask for one ID: the second waits, says so, and takes over', async () => {
+  test('if two containers request one ID, the second logs a warning, waits and then takes over', async () => {
     const first = await world.run('holder', '-p', '8112:80', '-l', 'SERVICE_ID=one-id', 'acme/one');
     await world.instances(first, 1);
     const second = await world.run('claimant', '-p', '8113:80', '-l', 'SERVICE_ID=one-id', 'acme/one');
@@ -261,7 +260,7 @@ describe.skipIf(skip)('user actions', () => {
   });
 
   describe('explain', () => {
-    test('a registered container: each value and where it comes from', async () => {
+    test('shows each value of a registered container and its source', async () => {
       await world.run('shown', '-p', '8114:80', '-e', 'SERVICE_NAME=shop', '-l', 'SERVICE_TAGS=a', 'acme/one');
       const [explained] = await world.explain('shown');
       expect(explained).toMatchObject({ name: 'shown', state: 'running', skipped: [], notes: [] });
@@ -280,7 +279,7 @@ describe.skipIf(skip)('user actions', () => {
       expect(text).toMatch(/^ {4}name +shop +env SERVICE_NAME$/m);
     });
 
-    test('a skipped container: why, and what to set', async () => {
+    test('shows why a container is skipped and what to set', async () => {
       await world.run('hidden', 'acme/one');
       const [explained] = await world.explain('hidden');
       expect(explained).toMatchObject({
@@ -290,20 +289,20 @@ describe.skipIf(skip)('user actions', () => {
       expect(await world.explainText('hidden')).toMatch(
         /port 80\/tcp not registered: not published on the host\n +to change it: publish it with -p or -P, or set SERVICE_INTERNAL=true/,
       );
-      // What it recommends works.
+      // Verify that the suggested setting works.
       await docker('rm', '-f', 'hidden');
       const heeded = await world.run('heeded', '-l', 'SERVICE_INTERNAL=true', 'acme/one');
       await world.instances(heeded, 1);
     });
 
-    test('a check that cannot run says what to set', async () => {
+    test('shows the setting that a disabled check needs', async () => {
       await world.run('scripted', '-p', '8115:80', '-e', 'SERVICE_CHECK_SCRIPT=true', 'acme/one');
       const [explained] = await world.explain('-script-checks=false', 'scripted');
       expect(explained!.services).toHaveLength(1);
       expect(explained!.notes.join()).toContain('SERVICE_CHECK_SCRIPT: no check, script checks are off');
     });
 
-    test('the flags of the registrator that runs', async () => {
+    test('accepts the same flags as the registrator', async () => {
       await world.run('flagged', '-p', '8116:80', 'acme/one');
       const [internal] = await world.explain('-internal', 'flagged');
       const address = await docker('inspect', '-f', '{{.NetworkSettings.Networks.bridge.IPAddress}}', 'flagged');
@@ -317,7 +316,7 @@ describe.skipIf(skip)('user actions', () => {
 });
 
 describe.skipIf(skip)('swarm', () => {
-  test('host-mode task and overlay: the host address; ingress task: the port of the mesh', async () => {
+  test('host-mode tasks and overlay containers use the host address, and ingress tasks use the routing mesh port', async () => {
     const world = await Registered.start({ http: 21_575, dns: 21_675 });
     try {
       const { docker, hostAddress } = {

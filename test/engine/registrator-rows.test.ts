@@ -1,6 +1,6 @@
-// What registrator makes of containers, on a real engine: each row is a container, and what must follow is read back
-// from the agent, the catalog, DNS and `portolan registrator explain`. Where we do otherwise on purpose, the title says
-// so.
+// Tests the mapping from containers to services on a real engine. Each row is a container, and the result is verified
+// through the agent API, the catalog, DNS and `portolan registrator explain`. The titles mention intentional
+// differences from gliderlabs/registrator.
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -20,15 +20,16 @@ import { consulPath, RegistratorProcess } from './support/registrator-process.ts
 const skip = engineSkipReason({ own: true }) !== undefined;
 
 interface ExpectedService {
-  /** Rest of the ID after host and container; "80" when not given. */
+  /** The part of the ID after the host and container name. The default is "80". */
   readonly id?: string;
   readonly name: string;
   /**
-   * `address:port`. Addresses: `host`, `host6`, `<network>` of this container, `<container>/<network>`, or as it is.
-   * Port `*`: the host port the engine chose for the container port at the beginning of the ID.
+   * The expected `address:port`. The address is `host`, `host6`, a `<network>` of this container,
+   * `<container>/<network>` or a literal address. The port `*` stands for the host port that the engine chose for the
+   * container port in the ID.
    */
   readonly at: string;
-  /** The network of which the IPv6 address is given out besides. */
+  /** The network whose IPv6 address is also registered. */
   readonly alsoV6On?: string;
   readonly tags?: readonly string[];
   readonly meta?: Readonly<Record<string, string>>;
@@ -38,24 +39,24 @@ interface ExpectedService {
 interface ExpectedCheck {
   readonly type: string;
   readonly status: string;
-  /** Text in the output; `$AT` is the address and port of the service. */
+  /** Text that the output must contain. `$AT` stands for the service's address and port. */
   readonly output?: string;
 }
 
 interface Row {
   readonly title: string;
-  /** Arguments of `docker run` in words; `$HOST`, `$HOST6`, `$IMAGE_ID` and `$N1_ID` are filled in. */
+  /** The space-separated arguments of `docker run`. `$HOST`, `$HOST6`, `$IMAGE_ID` and `$N1_ID` are substituted. */
   readonly run: string;
   readonly env?: readonly string[];
   readonly labels?: Readonly<Record<string, string>>;
-  /** Containers that must run before; the first word is the name. */
+  /** The containers to start first. The first word of each entry is the container's name. */
   readonly before?: readonly string[];
   /** Networks to connect the container to once it runs. */
   readonly connect?: readonly string[];
   readonly services?: readonly ExpectedService[];
-  /** Port and reason of what is left out. */
+  /** The port and reason of each expected skip. */
   readonly skipped?: readonly (readonly [port: string, reason: string])[];
-  /** A piece of each warning. */
+  /** A substring of each expected warning. */
   readonly notes?: readonly string[];
 }
 
@@ -64,7 +65,7 @@ const notPublished = 'not published on the host';
 const rows: readonly Row[] = [
   // Which ports become services.
   {
-    title: 'two published ports: two services, names suffixed',
+    title: 'two published ports become two services with suffixed names',
     run: '-p 8001:80 -p 8002:443 acme/two',
     services: [
       { name: 'two-80', at: 'host:8001' },
@@ -72,20 +73,20 @@ const rows: readonly Row[] = [
     ],
   },
   {
-    title: 'one of two exposed ports published: one service, no suffix',
+    title: 'one published port of two exposed ports becomes one service without a suffix',
     run: '-p 8003:80 acme/two',
     services: [{ name: 'two', at: 'host:8003' }],
     skipped: [['443/tcp', notPublished]],
   },
   {
-    title: 'published and other ports IGNOREd: suffix stays: two-80',
+    title: 'the name keeps its suffix if the other published port is ignored',
     run: '-p 8004:80 -p 8005:443 acme/two',
     labels: { SERVICE_443_IGNORE: '1' },
     services: [{ name: 'two-80', at: 'host:8004' }],
     skipped: [['443/tcp', 'ignored by label SERVICE_443_IGNORE']],
   },
   {
-    title: '-p 9001:80 -p 9002:80: two services, no binding is dropped',
+    title: '-p 9001:80 -p 9002:80 becomes two services',
     run: '-p 9001:80 -p 9002:80 acme/one',
     services: [
       { name: 'one', at: 'host:9001' },
@@ -111,7 +112,7 @@ const rows: readonly Row[] = [
     ],
   },
   {
-    title: '-P: as published, random host ports',
+    title: '-P registers the random host ports',
     run: '-P acme/two',
     services: [
       { name: 'two-80', at: 'host:*' },
@@ -139,7 +140,7 @@ const rows: readonly Row[] = [
     skipped: [['', 'no exposed or published ports']],
   },
   {
-    title: 'network none, EXPOSE 80: skipped, the empty address is a defect',
+    title: 'network none with EXPOSE 80 is skipped, while gliderlabs/registrator registers an empty address',
     run: '--network none acme/one',
     skipped: [['', 'network mode "none" has no address']],
   },
@@ -149,7 +150,11 @@ const rows: readonly Row[] = [
     run: '--network container:owner1 acme/one',
     services: [{ name: 'one', at: 'host:8006' }],
   },
-  { title: 'no candidates at all: ignored', run: 'acme/plain', skipped: [['', 'no exposed or published ports']] },
+  {
+    title: 'a container without ports is skipped',
+    run: 'acme/plain',
+    skipped: [['', 'no exposed or published ports']],
+  },
   // Variables and labels.
   {
     title: 'SERVICE_Name works, service_name does not',
@@ -174,7 +179,7 @@ const rows: readonly Row[] = [
     notes: ['SERVICE_080_NAME: the container has no port 080, only 80/tcp'],
   },
   {
-    title: 'labels beat environment',
+    title: 'labels override the environment',
     run: '-p 8014:80 acme/one',
     env: ['SERVICE_NAME=from-env'],
     labels: { SERVICE_NAME: 'from-label' },
@@ -190,7 +195,7 @@ const rows: readonly Row[] = [
     ],
   },
   {
-    title: 'NAME: empty string = not set',
+    title: 'an empty NAME counts as unset',
     run: '-p 8015:80 acme/one',
     env: ['SERVICE_NAME='],
     services: [{ name: 'one', at: 'host:8015' }],
@@ -202,7 +207,7 @@ const rows: readonly Row[] = [
     services: [{ id: 'own-id', name: 'plain', at: 'host:5303', tags: ['udp'] }],
   },
   {
-    title: 'a general ID on two ports: the lowest port has it, the other its own, with a note (never random)',
+    title: 'a general ID always goes to the lowest port, and the other port gets its default ID and a note',
     run: '-p 8016:80 -p 8017:443 acme/two',
     env: ['SERVICE_ID=shared-id'],
     services: [
@@ -212,7 +217,7 @@ const rows: readonly Row[] = [
     notes: ['write SERVICE_443_ID'],
   },
   {
-    title: 'TAGS: port-specific replaces general, no merge',
+    title: 'port-specific TAGS replace the general TAGS',
     run: '-p 8018:80 -p 8019:443 acme/two',
     env: ['SERVICE_TAGS=general', 'SERVICE_443_TAGS=tls'],
     services: [
@@ -221,26 +226,26 @@ const rows: readonly Row[] = [
     ],
   },
   {
-    title: 'IGNORE: any non-empty value ignores, including false, with a note',
+    title: 'any non-empty IGNORE skips the port, and false also causes a note',
     run: '-p 8020:80 acme/one',
     env: ['SERVICE_IGNORE=false'],
     skipped: [['80/tcp', 'ignored by env SERVICE_IGNORE']],
     notes: ['SERVICE_IGNORE=false ignores the port'],
   },
   {
-    title: 'IGNORE: an empty value does not ignore, and leaves nothing in the metadata',
+    title: 'an empty IGNORE does not skip the port or become metadata',
     run: '-p 8021:80 acme/one',
     env: ['SERVICE_IGNORE='],
     services: [{ name: 'one', at: 'host:8021' }],
   },
   {
-    title: 'anything else: metadata, key lower-cased, value may contain =',
+    title: 'any other variable becomes metadata with a lower-case key, and its value may contain =',
     run: '-p 8022:80 acme/one',
     env: ['SERVICE_REGION=us2', 'SERVICE_QUERY=a=b=c'],
     services: [{ name: 'one', at: 'host:8022', meta: { region: 'us2', query: 'a=b=c' } }],
   },
   {
-    title: 'Meta that Consul would refuse is mended or dropped, the service stays',
+    title: 'metadata that Consul would reject is corrected or dropped, and the service is kept',
     run: '-p 8023:80 acme/one',
     env: ['SERVICE_=odd', `SERVICE_LONG=${'x'.repeat(600)}`],
     labels: { 'SERVICE_FOO.BAR': '1', 'SERVICE_CONSUL-X': '2' },
@@ -249,7 +254,7 @@ const rows: readonly Row[] = [
   },
   // Names and tags.
   {
-    title: 'registry, path and tag are no part of the default name',
+    title: 'the default name omits the registry, path and tag',
     run: '-p 8024:80 reg.example.com:5000/team/app:v2',
     services: [{ name: 'app', at: 'host:8024' }],
   },
@@ -313,7 +318,7 @@ const rows: readonly Row[] = [
     services: [{ name: 'one', at: 'host6:9013' }],
   },
   {
-    title: '-p [::]:8088:80: never ::, nor an IPv4 address, where nobody answers',
+    title: '-p [::]:8088:80: skipped, because neither :: nor an IPv4 address is reachable',
     run: '-p [::]:9014:80 acme/one',
     skipped: [['80/tcp', 'published for IPv6 only, and no IPv6 address of this host is known']],
   },
@@ -351,7 +356,7 @@ const rows: readonly Row[] = [
     services: [{ name: 'one', at: 'host:8034' }],
   },
   {
-    title: 'n2 + n1 connected, internal: the network mode decides, never chance',
+    title: 'n2 + n1 connected, internal: the network mode selects the network',
     run: '--network n2 acme/one',
     connect: ['n1'],
     labels: { SERVICE_INTERNAL: 'true' },
@@ -397,7 +402,7 @@ const rows: readonly Row[] = [
       { id: '443', name: 'two-443', at: '192.0.2.8:8038' },
     ],
   },
-  // More ways to say it than registrator has.
+  // Labels that gliderlabs/registrator does not have.
   {
     title: 'the dotted namespace has the same keys',
     run: '-p 8040:80 -p 8041:443 acme/two',
@@ -460,13 +465,13 @@ const rows: readonly Row[] = [
     services: [{ id: '0', name: 'worker', at: 'host:0' }],
   },
   {
-    title: 'SERVICE_PORT gives it a port',
+    title: 'SERVICE_PORT declares a port on the host network',
     run: '--network host acme/plain',
     labels: { SERVICE_PORT: '9999', SERVICE_NAME: 'ported' },
     services: [{ id: '9999', name: 'ported', at: 'host:9999' }],
   },
   {
-    title: 'SERVICE_PORT of a port that nothing leads to: left out',
+    title: 'an unreachable SERVICE_PORT is skipped',
     run: 'acme/plain',
     labels: { SERVICE_PORT: '9999', SERVICE_REGISTER: 'true' },
     skipped: [['9999/tcp', notPublished]],
@@ -486,18 +491,18 @@ const rows: readonly Row[] = [
     skipped: [['80/tcp', 'env SERVICE_PORT names another port']],
   },
   {
-    title: 'host network, -p beside EXPOSE: what -p names',
+    title: 'on the host network, -p takes precedence over EXPOSE',
     run: '--network host -p 9996:9996 acme/one sleep 1000000',
     services: [{ id: '9996', name: 'one-9996', at: 'host:9996' }],
     skipped: [['80/tcp', `${notPublished}, as other ports of the container are`]],
   },
   {
-    title: 'an internal network: left out, though something was to be published',
+    title: 'a port on an internal network is skipped despite -p',
     run: '--network hidden -p 8048:80 acme/one',
     skipped: [['80/tcp', `${notPublished}: its network is internal, where nothing is published`]],
   },
   {
-    title: 'an internal network, internal: the address there',
+    title: 'SERVICE_INTERNAL registers the address on an internal network',
     run: '--network hidden acme/one',
     labels: { SERVICE_INTERNAL: 'true' },
     services: [{ name: 'one', at: 'hidden:80' }],
@@ -552,7 +557,7 @@ const rows: readonly Row[] = [
     ],
   },
   {
-    title: 'CHECK_CMD needs a check-cmd program beside the agent',
+    title: 'CHECK_CMD needs a check-cmd program on the PATH of the agent',
     run: '-p 8054:80 acme/one',
     env: ['SERVICE_CHECK_CMD=true', 'SERVICE_CHECK_INTERVAL=1s'],
     services: [{ name: 'one', at: 'host:8054', checks: [{ type: 'script', status: 'critical', output: 'check-cmd' }] }],
@@ -613,7 +618,7 @@ const rows: readonly Row[] = [
     ],
   },
   {
-    title: 'every key has a port form: SERVICE_80_CHECK_HTTP',
+    title: 'SERVICE_80_CHECK_HTTP applies only to port 80',
     run: '-p 8062:80 -p 8063:443 acme/two',
     env: ['SERVICE_80_CHECK_HTTP=/health', 'SERVICE_80_CHECK_INTERVAL=1s'],
     services: [
@@ -622,7 +627,7 @@ const rows: readonly Row[] = [
     ],
   },
   {
-    title: 'CHECK_INTERVAL=bogus: registered, a critical check says why',
+    title: 'CHECK_INTERVAL=bogus registers the service with a critical check that explains the error',
     run: '-p 8064:80 acme/one',
     env: ['SERVICE_CHECK_HTTP=/health', 'SERVICE_CHECK_INTERVAL=bogus'],
     services: [
@@ -635,7 +640,7 @@ const rows: readonly Row[] = [
     notes: ['SERVICE_CHECK_INTERVAL: "bogus" is no duration'],
   },
   {
-    title: 'a check that there is not: registered, a check says so',
+    title: 'an unknown check kind registers the service with a warning check',
     run: '-p 8049:80 acme/one',
     env: ['SERVICE_CHECK_HTPP=/health'],
     services: [
@@ -648,7 +653,7 @@ const rows: readonly Row[] = [
     notes: ['did you mean SERVICE_CHECK_HTTP?'],
   },
   {
-    title: 'without one of the check kinds the others create no check',
+    title: 'check options without a check kind create no check',
     run: '-p 8065:80 acme/one',
     env: ['SERVICE_CHECK_INTERVAL=1s', 'SERVICE_CHECK_INITIAL_STATUS=passing'],
     services: [{ name: 'one', at: 'host:8065' }],
@@ -691,7 +696,7 @@ const rows: readonly Row[] = [
     services: [{ name: 'health', at: 'host:8069', checks: [{ type: 'ttl', status: 'passing', output: 'well' }] }],
   },
   {
-    title: 'SERVICE_CHECK_HEALTH=false leaves the HEALTHCHECK out',
+    title: 'SERVICE_CHECK_HEALTH=false disables the HEALTHCHECK mirror',
     run: '-p 8070:80 acme/health',
     env: ['SERVICE_CHECK_HEALTH=false'],
     services: [{ name: 'health', at: 'host:8070' }],
@@ -703,7 +708,7 @@ interface Started {
   readonly name: string;
 }
 
-describe.skipIf(skip)('rows of the registrator tables', () => {
+describe.skipIf(skip)('container mapping on a real engine', () => {
   let world: Registered;
   const started = new Map<Row, Started>();
   const explained = new Map<string, Explained>();
@@ -742,7 +747,7 @@ describe.skipIf(skip)('rows of the registrator tables', () => {
         started.set(row, container);
       }
     };
-    // Two at a time: the engine is no faster with more.
+    // Start two at a time, because the engine is no faster with more.
     await Promise.all([worker(), worker()]);
     for (const each of await world.explain()) explained.set(each.name, each);
   }, 240_000);
@@ -751,7 +756,7 @@ describe.skipIf(skip)('rows of the registrator tables', () => {
     await world?.close();
   });
 
-  /** The address a row names, as the engine has it. */
+  /** Resolves a row's address placeholder through the engine. */
   async function addressOf(text: string, container: string): Promise<string> {
     if (text === 'host') return world.engine.hostAddress;
     if (text === 'host6') return world.engine.hostAddressV6;
@@ -807,7 +812,7 @@ describe.skipIf(skip)('rows of the registrator tables', () => {
     );
     const equal = (found: readonly SeenService[]): boolean => JSON.stringify(found) === JSON.stringify(wanted);
 
-    // That the agent has looked at it is what its log says; only then does absence mean something.
+    // Wait for the log to show that the agent has processed the container. Only then is a missing service meaningful.
     const { skipped = [] } = row;
     const line = await world.settled(
       () => Promise.resolve(linesOf(world.agent.log, container.name)),
@@ -830,7 +835,7 @@ describe.skipIf(skip)('rows of the registrator tables', () => {
       );
       if (!checksHold(seen, checks, at)) expect(seen, `checks at ${at}`).toEqual(checks);
       const critical = checks.some(({ status }) => status === 'critical');
-      // Consul answers SRV with the IPv6 address of a service that has one.
+      // Consul's SRV response uses the IPv6 address if the service has one.
       const endpoint = `${service.lanV6?.Address ?? service.address}:${service.port}`;
       const inDns = await world.settled(
         () => world.inDns(service.name),
@@ -856,7 +861,7 @@ describe.skipIf(skip)('rows of the registrator tables', () => {
   });
 
   const consul = skip ? undefined : consulPath();
-  test.skipIf(consul === undefined)('portolan compare sees no difference in any row, beside Consul 1.8.7', async () => {
+  test.skipIf(consul === undefined)('portolan compare finds no difference for any row with Consul 1.8.7', async () => {
     const { engine } = world;
     const ports = { http: 21_565, dns: 21_665 };
     const { hostAddress: address, netns } = engine;
@@ -884,7 +889,7 @@ describe.skipIf(skip)('rows of the registrator tables', () => {
   });
 });
 
-/** IDs of the rows are short when they begin with a port. */
+/** Expands a row's ID, which is abbreviated if it starts with a port. */
 function fullIdOf(id: string, container: string): string {
   return /^\d/.test(id) ? `${hostName}:${container}:${id}` : id;
 }

@@ -1,5 +1,5 @@
-// `portolan registrator` as a process of its own: its command line, and its work beside an agent that knows nothing of
-// containers — Portolan's and Consul's own.
+// Tests `portolan registrator` as a separate process: its command line, and its operation with an agent that does not
+// watch containers (both Portolan and Consul).
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -42,9 +42,9 @@ describe('the command line of the registrator', () => {
     expect(code).toBe(exitCode);
   });
 
-  test('-retry-attempts=2: two further pings after the first, then exit 1; the leader is what it asks for', async () => {
+  test('with -retry-attempts=2, the registrator requests the leader three times and then exits with code 1', async () => {
     const asked: string[] = [];
-    // As a client agent that knows no server answers.
+    // Respond like a client agent that has no known servers.
     const server = createServer((request, response) => {
       asked.push(`${request.method} ${request.url}`);
       response.writeHead(500).end('No known Consul servers');
@@ -85,7 +85,7 @@ const foreign: readonly (readonly [name: string, program: string | undefined, po
   ...(consul === undefined ? [] : [['Consul 1.8.7', consul, 21_590] as const]),
 ];
 
-describe.skipIf(skip).each(foreign)('beside %s', (_, program, port) => {
+describe.skipIf(skip).each(foreign)('with %s', (_, program, port) => {
   let agent: AgentProcess;
   const processes: RegistratorProcess[] = [];
 
@@ -135,13 +135,13 @@ describe.skipIf(skip).each(foreign)('beside %s', (_, program, port) => {
   const lines = (services: readonly Held[]): readonly string[] =>
     services.map(({ ID, Service, Address, Port }) => `${ID} ${Service} ${Address}:${Port}`);
 
-  /** Waits until the agent holds exactly these services, `<ID> <name> <address>:<port>`. */
+  /** Waits until the agent has exactly these services, each given as `<ID> <name> <address>:<port>`. */
   async function holds(...expected: readonly string[]): Promise<readonly Held[]> {
     let found: readonly Held[] = [];
     const wanted = [...expected].sort().join('\n');
     await waitUntil(
       () =>
-        `the agent to hold\n${wanted}\nbut it holds\n${lines(found).join('\n')}\n${processes.map((each) => each.output).join('\n')}`,
+        `the agent to have\n${wanted}\nbut it has\n${lines(found).join('\n')}\n${processes.map((each) => each.output).join('\n')}`,
       async () => {
         found = await held();
         return [...lines(found)].sort().join('\n') === wanted;
@@ -154,7 +154,7 @@ describe.skipIf(skip).each(foreign)('beside %s', (_, program, port) => {
   const published = (name: string, hostPort: number, service = 'one', address = engine!.hostAddress): string =>
     `${hostName}:${name}:80 ${service} ${address}:${hostPort}`;
 
-  test('containers come and go, in the agent and the catalog; SIGTERM leaves the services, exit 0', async () => {
+  test('the agent and the catalog follow container starts and removals, and SIGTERM keeps the services and exits with code 0', async () => {
     await engine!.run('--name', 'early', '-p', '8401:80', 'acme/one');
     const running = registrator();
     await holds(published('early', 8401));
@@ -171,7 +171,7 @@ describe.skipIf(skip).each(foreign)('beside %s', (_, program, port) => {
     await holds(published('early', 8401));
   });
 
-  test('-on-exit=deregister takes them along', async () => {
+  test('-on-exit=deregister removes the services on exit', async () => {
     await engine!.run('--name', 'brief', '-p', '8403:80', 'acme/one');
     const running = registrator('-on-exit=deregister');
     await holds(published('brief', 8403));
@@ -179,7 +179,7 @@ describe.skipIf(skip).each(foreign)('beside %s', (_, program, port) => {
     await holds();
   });
 
-  test('-internal, -ip, -explicit, -useIpFromLabel, -tags: each over the same containers', async () => {
+  test('-internal, -ip, -explicit, -useIpFromLabel and -tags each change the services of the same containers', async () => {
     const plain = await engine!.run('--name', 'plain', '-p', '8404:80', '-l', 'where=198.51.100.9/24', 'acme/one');
     const named = await engine!.run('--name', 'named', '-l', 'SERVICE_NAME=shop', '-p', '8405:80', 'acme/one');
     await engine!.run('--name', 'closed', 'acme/one');
@@ -216,7 +216,7 @@ describe.skipIf(skip).each(foreign)('beside %s', (_, program, port) => {
     expect(tagged.map(({ Tags }) => Tags)).toEqual([named, plain].map((id) => ['x', id.slice(0, 12)]));
   });
 
-  test('-deregister on-success: exit 0 and signals remove, a failure stays until the container is removed', async () => {
+  test('-deregister on-success removes services after exit code 0 or a signal, and keeps a failed one until its container is removed', async () => {
     registrator('-deregister', 'on-success', '-resync=1');
     const script = 'while [ ! -e /tmp/code ]; do sleep 0.1; done; exit $(cat /tmp/code)';
     const run = (name: string, at: string): Promise<string> =>
@@ -234,7 +234,7 @@ describe.skipIf(skip).each(foreign)('beside %s', (_, program, port) => {
     await holds();
   });
 
-  test('-cleanup removes leftovers of the reference program under the own host name, and nothing else', async () => {
+  test('-cleanup removes only the gliderlabs/registrator leftovers that have this host name', async () => {
     const strangers = ['otherhost:gone:80 x 192.0.2.9:1', 'custom-1 x 192.0.2.9:1', `${hostName}:a:80 x 192.0.2.9:1`];
     for (const id of [
       `${hostName}:gone:80`,
@@ -252,7 +252,7 @@ describe.skipIf(skip).each(foreign)('beside %s', (_, program, port) => {
     await holds(published('keep', 8409), ...strangers);
   });
 
-  test('-resync: what somebody removed returns; what is equal is not written again', async () => {
+  test('-resync restores a removed service and does not rewrite unchanged ones', async () => {
     await engine!.run('--name', 'steady', '-p', '8410:80', 'acme/one');
     await engine!.run('--name', 'plucked', '-p', '8411:80', 'acme/one');
     registrator('-resync=1');
@@ -270,7 +270,7 @@ describe.skipIf(skip).each(foreign)('beside %s', (_, program, port) => {
     expect(await stored()).toBe(before);
   });
 
-  test('checks work there: HTTP by the agent, HEALTHCHECK fed by the registrator', async () => {
+  test('the agent runs HTTP checks, and the registrator updates the HEALTHCHECK mirror', async () => {
     await engine!.run(
       '--name=checked',
       '--publish=8412:80',
@@ -294,7 +294,7 @@ describe.skipIf(skip).each(foreign)('beside %s', (_, program, port) => {
     });
   });
 
-  test('an ID with every kind of character is registered and removed again', async () => {
+  test('an ID with special characters is registered and deregistered', async () => {
     const ID = 'a b/c?d#e%f:ü';
     await engine!.run('--name', 'odd', '-p', '8413:80', '-l', `SERVICE_ID=${ID}`, 'acme/one');
     registrator();
@@ -303,23 +303,23 @@ describe.skipIf(skip).each(foreign)('beside %s', (_, program, port) => {
     await holds();
   });
 
-  test('kill -9 of the agent while containers come and go: all return, and no ghost', async () => {
+  test('containers that change while the agent is down after kill -9 leave no missing or stale services', async () => {
     await engine!.run('--name', 'stays', '-p', '8414:80', 'acme/one');
     const goes = await engine!.run('--name', 'goes', '-p', '8415:80', 'acme/one');
     const running = registrator();
     await holds(published('stays', 8414), published('goes', 8415));
-    // What comes back with the agent's own memory is the ghost this is about.
-    await waitUntil('both to be on the disk', () => readdirSync(join(agent.dataDir, 'services')).length === 2);
+    // The agent must have persisted both services, so that it restores the stale one after the restart.
+    await waitUntil('both services to be persisted', () => readdirSync(join(agent.dataDir, 'services')).length === 2);
     await agent.kill();
     await docker('rm', '-f', goes);
     await engine!.run('--name', 'comes', '-p', '8416:80', 'acme/one');
-    await waitUntil('the loss to be noticed', () => running.output.includes('lost the backend'));
+    await waitUntil('the backend outage to be logged', () => running.output.includes('lost the backend'));
     await agent.start();
     await holds(published('stays', 8414), published('comes', 8416));
     expect(running.running).toBe(true);
   });
 
-  test('an agent that hangs blocks nothing for longer than it hangs', async () => {
+  test('the registrator catches up as soon as a frozen agent resumes', async () => {
     await engine!.run('--name', 'calm', '-p', '8417:80', 'acme/one');
     registrator();
     await holds(published('calm', 8417));
@@ -330,7 +330,7 @@ describe.skipIf(skip).each(foreign)('beside %s', (_, program, port) => {
     await holds(published('impatient', 8418));
   });
 
-  test('the registrator killed, containers changed, started again without -cleanup: no ghost, nothing missing', async () => {
+  test('a killed registrator that restarts without -cleanup leaves no missing or stale services', async () => {
     await engine!.run('--name', 'one', '-p', '8419:80', 'acme/one');
     const two = await engine!.run('--name', 'two', '-p', '8420:80', '-l', 'SERVICE_ID=own-id', 'acme/one');
     const first = registrator();

@@ -1,5 +1,5 @@
-// The shipped unit under a real systemd, in a container that has this machine's programs: when it counts as started,
-// what a stop, a leave, a reload and a crash do, and that the agent works in its confinement.
+// Tests the shipped unit under a real systemd, in a container that mounts this machine's programs. It covers readiness,
+// stop, leave, reload, crash recovery and the unit's sandbox.
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { copyFile, chmod, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
@@ -15,7 +15,7 @@ import { engineSkipReason, startEngine, type TestEngine } from './support/docker
 const run = promisify(execFile);
 const systemd = '/usr/lib/systemd/systemd';
 const units = '/usr/lib/systemd/system';
-/** Of systemd's own units only those that ours needs; none of what they would start. */
+/** The systemd units that the Portolan unit depends on. The units that they would start are omitted. */
 const neededUnits = ['basic.target', 'sysinit.target', 'network-online.target', 'multi-user.target', 'shutdown.target'];
 
 function skipReason(): string | undefined {
@@ -26,7 +26,7 @@ function skipReason(): string | undefined {
   return missing;
 }
 
-/** Of each test, and of bringing everything up, on a machine that has other things to do (ms). */
+/** The timeout of each test and of the setup on a busy machine, in ms. */
 const limitMs = 240_000;
 
 describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs }, () => {
@@ -40,7 +40,7 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
     await run('tar', ['-C', join(dir, 'root'), '-cf', join(dir, 'root.tar'), '.']);
     await engine.docker('import', join(dir, 'root.tar'), 'stand-in/systemd');
     await engine.run(
-      // Not --privileged, which asks for more than a container that runs tests may have to give.
+      // --privileged is avoided because it requests capabilities that the container running the tests may not have.
       ...['--name', 'host', '--cap-add', 'ALL', '--cap-drop', 'SYS_RESOURCE'],
       ...['--security-opt', 'seccomp=unconfined', '--security-opt', 'apparmor=unconfined', '--cgroupns', 'private'],
       ...['--tmpfs', '/run', '--tmpfs', '/tmp', '--tmpfs', '/sys/fs/cgroup', '-t'],
@@ -94,7 +94,7 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
     };
     for (const [path, text] of Object.entries(files)) await writeFile(join(root, path), text);
     await copyFile(join(repository, 'deploy/portolan.service'), join(root, 'etc/systemd/system/portolan.service'));
-    // No journal here, and no more files than the test itself may have.
+    // There is no journal here, and the open file limit must not exceed the test's own limit.
     await mkdir(join(root, 'etc/systemd/system/portolan.service.d'));
     await writeFile(
       join(root, 'etc/systemd/system/portolan.service.d/test.conf'),
@@ -128,11 +128,11 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
     );
   }
 
-  /** The state of the agent in the eyes of the one it has joined. */
+  /** Waits until the other member reports the agent with the given status. */
   async function seenAs(status: string): Promise<void> {
     let last = '';
     await waitUntil(
-      () => `the other member to see it ${status}\n${last}`,
+      () => `the other member to report it as ${status}\n${last}`,
       async () => {
         last = await inside('portolan', 'members', '-http-addr=127.0.0.1:9500').catch(String);
         return new RegExp(`^quay .* ${status} `, 'm').test(last);
@@ -140,7 +140,7 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
     );
   }
 
-  test('the shipped configuration is valid, and so is the unit', async () => {
+  test('the shipped configuration and unit are valid', async () => {
     const config = join(repository, 'deploy/portolan.hcl');
     const { stdout } = await run(process.execPath, [join(repository, 'dist/portolan.js'), 'validate', config]);
     expect(stdout).toContain('Configuration is valid!');
@@ -148,7 +148,7 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
     expect(await show('LoadState')).toBe('loaded');
   });
 
-  test('it has started when it serves its own host, and holds nothing that waits for it while nobody can be joined', async () => {
+  test('the unit becomes active once the agent serves its host, and a failing join does not block other jobs', async () => {
     await inside('systemctl', 'start', 'portolan');
     expect(await show('ActiveState')).toBe('active');
     expect(await inside('portolan', 'info')).toContain('agent:');
@@ -162,7 +162,7 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
     await seenAs('alive');
   });
 
-  test('it runs confined, as its own user, with its own folder', async () => {
+  test('the agent runs sandboxed, with a dedicated user and data folder', async () => {
     const status = await inside('cat', `/proc/${await show('MainPID')}/status`);
     expect(status).toMatch(/^Uid:\t8500\t8500\t8500\t8500$/m);
     expect(status).toMatch(/^Groups:\t999 8500 $/m);
@@ -182,7 +182,7 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
     expect(await show('ActiveState')).toBe('active');
   });
 
-  test('a crash is mended', async () => {
+  test('the agent is restarted after a crash', async () => {
     const pid = await show('MainPID');
     await inside('kill', '-9', pid);
     await waitUntil('another process', async () => !['0', pid].includes(await show('MainPID')));
@@ -190,14 +190,14 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
     await seenAs('alive');
   });
 
-  test('a stop is a leave', async () => {
+  test('stopping the unit makes the agent leave', async () => {
     await inside('systemctl', 'stop', 'portolan');
     expect([await show('ActiveState'), await show('Result')]).toEqual(['inactive', 'success']);
     expect(await log()).toContain('Graceful exit completed');
     await seenAs('left');
   });
 
-  test('after a leave by command it stays down', async () => {
+  test('the unit is not restarted after portolan leave', async () => {
     await inside('systemctl', 'start', 'portolan');
     await seenAs('alive');
     await inside('portolan', 'leave');
@@ -206,7 +206,7 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
     expect(await show('NRestarts')).toBe('0');
   });
 
-  test('who has nobody to join has started at once; a server stops without leaving, which is no failure', async () => {
+  test('a server without join addresses starts immediately, and stops successfully without leaving', async () => {
     const config = 'data_dir = "/var/lib/portolan/server"\nserver = true\nbootstrap = true\n';
     await inside('sh', '-c', `echo '${config}' > /etc/portolan/config/own.hcl`);
     await inside('systemctl', 'start', 'portolan');

@@ -1,14 +1,16 @@
-/** The agent as people run it: one beside the other, all watching the same engine, each with a catalog of its own. */
+/**
+ * Lists the common ways to run the agent. They run side by side and watch the same engine, each with its own catalog.
+ */
 
-/** Where an agent runs. Those in the host's network namespace have ports of their own, from `firstPort` on. */
+/** Where an agent runs. Agents in the host's network namespace use separate ports, starting at `firstPort`. */
 export type Placement = { readonly knowsHost: boolean } & (
   | { readonly on: 'host'; readonly firstPort: number; readonly user?: number }
   | { readonly on: 'engine'; readonly firstPort?: number; readonly compose: Readonly<Record<string, unknown>> }
 );
 
 /**
- * Title → placement. An agent in a network of its own does not know where other hosts reach its host, unless somebody
- * says so: to each other, containers and their host are enough.
+ * The placements by title. An agent in a container network does not have the host's external address unless it is
+ * configured, so its services are reachable only from the host and its containers.
  */
 export const placements = {
   'a process on the host': { on: 'host', knowsHost: true, firstPort: 21_500 },

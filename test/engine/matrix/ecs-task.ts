@@ -1,9 +1,11 @@
-/** What the ECS agent does for a task in network mode awsvpc, and what it answers to who asks for the task. */
+/**
+ * Simulates the ECS agent for an awsvpc task: it attaches the network interface and serves the introspection endpoint.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { TestEngine } from '../support/dockerd.ts';
 import type { Lan } from '../support/lan.ts';
 
-/** Port of its introspection endpoint on the host. */
+/** The host port of the ECS agent's introspection endpoint. */
 const introspectionPort = 51_678;
 const program = `
   const [port, task] = process.argv.slice(1);
@@ -13,9 +15,9 @@ const program = `
     .listen(+port);`;
 
 /**
- * @param task.pause the container that holds the task's network, without one from the engine
- * @param task.container full ID of the one that serves
- * @returns the process that answers
+ * @param task.pause The container that owns the task's network namespace. It has no engine network.
+ * @param task.container The full ID of the application container.
+ * @returns The process that serves the introspection endpoint.
  */
 export async function startEcsTask(
   engine: TestEngine,

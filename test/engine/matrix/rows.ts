@@ -1,9 +1,9 @@
 /**
- * Containers as people run them, one service of a compose file each, and what the catalog has to say of them. Each
- * answers with its name and the container port it was asked at, so that nobody is taken for another.
+ * Lists common container setups, each as one Compose service with its expected catalog entry. Each container responds
+ * with its name and the container port that received the request, so responses cannot be confused.
  */
 
-/** Networks of the project. `elsewhere` and `six` have nobody on them but who asks. */
+/** The networks of the project. `elsewhere` and `six` contain only client containers. */
 export const networks = {
   default: {},
   back: {},
@@ -17,35 +17,38 @@ export const networks = {
   },
 } as const;
 
-/** Address that ECS gives to the task in the table (awsvpc), outside all of the engine's networks. */
+/** The address of the awsvpc task. It is outside all of the engine's networks. */
 export const taskAddress = '10.213.250.10';
 
-/** Who asks: a host, or a container on a network, the engine's default bridge included. */
+/** The client's location: a host, or a container on a network (including the default bridge). */
 export type Where = 'host' | 'other host' | 'bridge' | keyof typeof networks;
 
 export interface Row {
   readonly title: string;
-  /** Name of the service in compose and in the catalog. */
+  /** The service name in Compose and in the catalog. */
   readonly name: string;
-  /** Ports it listens on; a number for TCP, `53/udp` for UDP. */
+  /** The listening ports, as a number for TCP or as `53/udp` for UDP. */
   readonly listens: readonly (number | string)[];
   /** The service in the compose file. `$HOST` and `$HOST6` are the host's addresses. */
   readonly compose: Readonly<Record<string, unknown>>;
-  /** Started by `docker compose run`, for somebody who works in it. */
+  /** The container is started with `docker compose run`. */
   readonly oneOff?: true;
-  /** Services beside it in the same file that are not in the catalog. */
+  /** Additional services in the same file that are not registered. */
   readonly beside?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
-  /** The network on which its neighbours ask; that of the project when not given. */
+  /** The network of the clients that share a network with the container. The default is the project's network. */
   readonly network?: Where;
-  /** Container ports that are in the catalog, once for each instance. */
+  /** The container ports that are expected in the catalog, one per instance. */
   readonly answers?: Answers;
-  /** Or why it is left out, and what to set. */
+  /** The expected reason and hint if the container is skipped. */
   readonly leftOut?: RegExp;
 }
 
 interface Answers {
   readonly ports: readonly (number | string)[];
-  /** At a port of the host, or at an address of the container's own: on a network of the engine, on the LAN, in ECS. */
+  /**
+   * Where the service is reachable: at a host port, or at the container's address on an engine network, on the LAN or
+   * in ECS.
+   */
   readonly at: 'host' | 'container' | 'LAN' | 'task';
 }
 
@@ -147,7 +150,7 @@ export const rows: readonly Row[] = [
     compose: { network_mode: 'host', expose: ['8114'] },
     answers: published(8114),
   },
-  // `expose` in the spellings of compose.
+  // The notations of `expose` in Compose.
   {
     title: 'expose: ["5433"]',
     name: 'expose-text',
@@ -177,14 +180,14 @@ export const rows: readonly Row[] = [
     answers: own(7000, 7001, 7002),
   },
   {
-    title: 'expose of a port that the image exposes and ports publishes',
+    title: 'expose of a port that is also in EXPOSE and ports',
     name: 'expose-thrice',
     listens: [80],
     compose: { image: 'acme/one', expose: ['80'], ports: ['8115:80'] },
     answers: published(80),
   },
   {
-    title: 'expose alone',
+    title: 'expose without ports',
     name: 'expose-only',
     listens: [5433],
     compose: { expose: ['5433'] },
@@ -265,7 +268,7 @@ export const rows: readonly Row[] = [
     compose: { image: 'acme/one', network_mode: 'none' },
     leftOut: /network mode "none" has no address; attach the container to a network/,
   },
-  // Not an instance of its service: what runs in it is something else.
+  // A one-off container runs a different command, so it is not an instance of its service.
   {
     title: 'one-off of docker compose run',
     name: 'once',
@@ -274,7 +277,7 @@ export const rows: readonly Row[] = [
     oneOff: true,
     leftOut: /SERVICE_REGISTER=true/,
   },
-  // Labels that choose.
+  // Labels that select a port or an address.
   {
     title: 'SERVICE_PORT of a published port',
     name: 'port-published',
@@ -326,9 +329,9 @@ export const rows: readonly Row[] = [
     network: 'lan',
     answers: { ports: [80], at: 'LAN' },
   },
-  // ECS puts a container of its own before those of a task, which holds their network.
+  // ECS starts a pause container that owns the network of the task's containers.
   {
-    title: 'a task of ECS in network mode awsvpc',
+    title: 'an ECS task in network mode awsvpc',
     name: 'awsvpc',
     listens: [80],
     compose: { image: 'acme/one', network_mode: 'service:pause-awsvpc', labels: ecs('web') },
@@ -336,7 +339,7 @@ export const rows: readonly Row[] = [
     answers: { ports: [80], at: 'task' },
   },
   {
-    title: 'a task of ECS on the bridge with Service Connect',
+    title: 'an ECS task in bridge mode with Service Connect',
     name: 'connected',
     listens: [9100],
     compose: { network_mode: 'service:pause-connected', labels: ecs('app') },
@@ -345,7 +348,7 @@ export const rows: readonly Row[] = [
   },
 ];
 
-/** Labels that ECS gives to a container. */
+/** Returns the labels that ECS sets on a container. */
 function ecs(container: string): Readonly<Record<string, string>> {
   return {
     'com.amazonaws.ecs.cluster': 'harbour',

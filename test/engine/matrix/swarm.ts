@@ -1,4 +1,4 @@
-/** Makes a test engine a swarm of its own with one service, published through the mesh. */
+/** Turns a test engine into a single-node swarm with one service that is published through the routing mesh. */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { promisify } from 'node:util';
@@ -6,10 +6,10 @@ import { waitUntil } from '../../helpers/wait.ts';
 import type { TestEngine } from '../support/dockerd.ts';
 
 const run = promisify(execFile);
-/** Swarm first looks for a registry that is not there (ms). */
+/** The timeout for the task to start, in ms. Swarm first tries to reach a registry, which is unavailable. */
 const taskLimitMs = 90_000;
 
-/** @returns the ID of its task's container. */
+/** @returns The ID of the task's container. */
 export async function startSwarmService(engine: TestEngine, name: string, port: number): Promise<string> {
   await engine.docker('swarm', 'init', '--advertise-addr', engine.hostAddress);
   await engine.docker(
@@ -26,7 +26,7 @@ export async function startSwarmService(engine: TestEngine, name: string, port: 
   return id;
 }
 
-/** Kernels without IPVS have no mesh: its way from every address of the host to the task, and back. */
+/** Emulates the routing mesh on kernels without IPVS by forwarding the port from every host address to the task. */
 async function standInForMesh(engine: TestEngine, task: string, port: number): Promise<void> {
   const format = `{{(index .Containers "${task}").IPv4Address}}`;
   const address = (await engine.docker('network', 'inspect', '-f', format, 'docker_gwbridge')).replace(/\/.*/, '');

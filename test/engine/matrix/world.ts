@@ -1,6 +1,7 @@
 /**
- * One engine with everything on it: the containers of the table and agents as one compose project, further agents as
- * processes of the host, and who asks: the hosts and a container on each network. Nothing leads out.
+ * Sets up an isolated engine for the matrix. The containers from the table and the containerized agents form one
+ * Compose project, and the other agents run as host processes. Clients run on both hosts and in one container per
+ * network.
  */
 import type { ChildProcess } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -17,10 +18,10 @@ import { networks, rows, taskAddress, type Where } from './rows.ts';
 import { startSwarmService } from './swarm.ts';
 
 const project = 'harbour';
-/** Six agents that start at once on two busy processors (ms). */
+/** The timeout for six agents that start concurrently on two busy CPUs, in ms. */
 const agentsLimitMs = 60_000;
 
-/** Answers over TCP and UDP, for which busybox has no program. Arguments as those of `serve`. */
+/** A server for both TCP and UDP, which busybox lacks. It takes the same arguments as `serve`. */
 const serveBoth = `
   const [name, ...ports] = process.argv.slice(1);
   for (const port of ports) {
@@ -117,7 +118,7 @@ export class World {
         command: ['agent', '-dev', '-client', '0.0.0.0', ...portsOf(placement).args],
         group_add: [await this.build.socketGroup()],
         volumes: [`${this.build.socket}:/var/run/docker.sock`],
-        // Each probe is a start of Node.
+        // Each health probe would start a Node.js process.
         healthcheck: { disable: true },
         ...placement.compose,
       };
@@ -141,7 +142,7 @@ export class World {
     await Promise.all([...this.watchers.values()].map((watcher) => watcher.answers(agentsLimitMs)));
   }
 
-  /** A service of swarm, published as swarm does when nothing else is said: through the mesh, on every node. */
+  /** Starts a swarm service with the default publish mode, which uses the routing mesh on every node. */
   async startSwarmService(name: string, port: number): Promise<void> {
     this.#ids.set(containerName(name), await startSwarmService(this.build.engine, name, port));
   }
@@ -160,7 +161,7 @@ export class World {
     return asker;
   }
 
-  /** ID of a container by its service in the compose file. */
+  /** Returns the container ID of a service in the Compose file. */
   idOf(service: string): string {
     return this.#ids.get(containerName(service))!;
   }

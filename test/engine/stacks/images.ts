@@ -1,10 +1,13 @@
-/** Stand-ins for the images that the compose files name: what the real one exposes, and a web server on what it serves. */
+/**
+ * Builds substitutes for the images in the Compose files. Each exposes the same ports as the real image and runs a web
+ * server on its listening ports.
+ */
 import type { TestEngine } from '../support/dockerd.ts';
 
 interface Image {
-  /** `EXPOSE` of the real image; "" when it has none. */
+  /** The `EXPOSE` ports of the real image, or "" if it has none. */
   readonly expose: string;
-  /** Ports it listens on, when not those exposed. */
+  /** The listening ports, if they differ from the exposed ones. */
   readonly listens?: string;
 }
 
@@ -49,7 +52,7 @@ const images: Readonly<Record<string, Image>> = {
   'traefik:v3.0': { expose: '80', listens: '80 8080' },
 };
 
-/** Ends or waits where the command that people give says so, and serves otherwise. */
+/** The entrypoint exits or sleeps if the command suggests a migration, crash or worker, and serves HTTP otherwise. */
 const entry = `case "$*" in
   *migrate*) exit 0 ;;
   *crash*) exit 1 ;;
@@ -57,7 +60,7 @@ const entry = `case "$*" in
 esac
 exec serve $0`;
 
-/** What health checks call, over what busybox has. */
+/** Busybox-based substitutes for the programs that health checks run. */
 const tools = `busybox --install -s /bin
 cat >/bin/curl <<'END'
 #!/bin/sh

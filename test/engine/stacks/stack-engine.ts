@@ -1,4 +1,4 @@
-/** An engine with an agent on its host, as `portolan agent -dev` starts it, on which one stack after the other comes up. */
+/** Runs an engine with a `portolan agent -dev` on its host, and starts Compose stacks on it one at a time. */
 import { isDeepStrictEqual } from 'node:util';
 import { Asker } from '../support/asker.ts';
 import { BuildEngine } from '../support/base-images.ts';
@@ -8,12 +8,12 @@ import type { Explained } from '../support/registered.ts';
 import { Watcher } from '../support/watcher.ts';
 import { importStandIns } from './images.ts';
 
-/** Above the ports that compose files publish. */
+/** This is above the ports that the Compose files publish. */
 const agentPort = 21_500;
 const agentLimitMs = 60_000;
-/** What the agent has not said by then, it does not say (ms). */
+/** The time for the agent to reach the expected state, in ms. */
 const settleLimitMs = 30_000;
-/** Host ports from here on are chosen by the engine. */
+/** The lowest host port that the engine assigns automatically. */
 const firstChosenPort = 32_768;
 
 export class StackEngine {
@@ -50,13 +50,13 @@ export class StackEngine {
     await this.#watcher.answers(agentLimitMs);
   }
 
-  /** Brings up the compose file of a folder, with no word more than `docker compose up -d`. */
+  /** Starts the Compose file in a folder with a plain `docker compose up -d`. */
   async up(folder: string): Promise<Stack> {
     const stack = new Stack(this.build, this.#asker, folder);
     try {
       await stack.up(this.#watcher!);
     } catch (error) {
-      // The next one may want its ports.
+      // Release the ports for the next stack.
       await stack.down();
       throw error;
     }
@@ -71,7 +71,7 @@ export class StackEngine {
   }
 }
 
-/** Lines for each service of the compose file, and for each name in DNS. */
+/** The observed lines for each Compose service and for each DNS name. */
 export interface Seen {
   readonly explain: Readonly<Record<string, readonly string[]>>;
   readonly dns: Readonly<Record<string, readonly string[]>>;
@@ -90,7 +90,7 @@ class Stack {
     this.#folder = folder;
   }
 
-  /** @param watcher who says what becomes of it, unless it brings an agent of its own. */
+  /** @param watcher The agent to query, unless the stack has its own agent. */
   async up(watcher: Watcher): Promise<void> {
     await this.#compose('up', '-d');
     this.#watcher = (await this.#ownAgent()) ?? watcher;
@@ -118,7 +118,10 @@ class Stack {
     return watcher;
   }
 
-  /** Waits until what is seen is what is expected; the last thing seen otherwise, for the assertion to show. */
+  /**
+   * Polls until the observed state equals `expected`. On timeout, returns the last state so that the assertion can show
+   * it.
+   */
   async settled(expected: unknown, limitMs = settleLimitMs): Promise<Seen> {
     const end = performance.now() + limitMs;
     for (;;) {
@@ -138,7 +141,7 @@ class Stack {
       }
       lines.push(
         ...services.map((service) => `${service.name} at ${this.#place(service)}${remarks(service)}`),
-        ...[...leftOut].map(([why, ports]) => `${ports.join(' ')} left out: ${why}`.trimStart()),
+        ...[...leftOut].map(([why, ports]) => `${ports.join(' ')} skipped: ${why}`.trimStart()),
         ...notes.map((note) => `note: ${note}`),
       );
       lines.sort();
@@ -154,7 +157,7 @@ class Stack {
     return { explain, dns };
   }
 
-  /** Addresses and chosen ports differ from run to run. */
+  /** Replaces addresses and assigned ports, which differ between runs, with placeholders. */
   #place({ address, port }: { readonly address: string; readonly port: number }): string {
     const isHost = address === this.#build.engine.hostAddress;
     const where = isHost ? 'host' : this.#gateways.has(address) ? 'gateway' : 'container';

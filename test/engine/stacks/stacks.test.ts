@@ -1,5 +1,5 @@
-// Compose files as people write them, brought up unchanged with `docker compose up`. In expected.yaml beside each stands
-// what `explain` says of every service, and for every name in DNS where it leads and who answers there.
+// Starts realistic Compose files unchanged with `docker compose up`. The expected.yaml next to each file contains the
+// `explain` output for every service, and the addresses and responses for every DNS name.
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -9,14 +9,14 @@ import { engineSkipReason } from '../support/dockerd.ts';
 import { StackEngine } from './stack-engine.ts';
 
 const skip = (engineSkipReason({ own: true }) ?? (await buildSkipReason())) !== undefined;
-/** Of each stack, on a machine that has other things to do (ms). */
+/** The timeout of each stack on a busy machine, in ms. */
 const limitMs = 120_000;
 
 const folders = (await readdir(import.meta.dirname, { withFileTypes: true }))
   .filter((entry) => entry.isDirectory())
   .map(({ name }) => name);
 
-describe.skipIf(skip)('compose files as people write them', { timeout: limitMs }, () => {
+describe.skipIf(skip)('realistic Compose files', { timeout: limitMs }, () => {
   let engine: StackEngine;
 
   beforeAll(async () => {

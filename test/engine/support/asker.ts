@@ -1,6 +1,6 @@
 /**
- * Somebody who asks: a host or a container, by its network namespace. What the test cannot reach from where it runs,
- * and what an address is worth from there.
+ * Sends requests from the network namespace of a host or container. Tests use it to reach endpoints that they cannot
+ * reach directly, and to verify that an address is reachable from that location.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,9 +9,9 @@ import { createInterface } from 'node:readline';
 import { type Answer, decode, encode, type RecordType } from 'dns-packet';
 import type { TestEngine } from './dockerd.ts';
 
-/** Longer than a busy machine needs for an answer over virtual wires (ms). */
+/** The request timeout, in ms. It is long enough for a busy machine. */
 const answerLimitMs = 15_000;
-/** So that several instances with their addresses fit into one datagram. */
+/** This is large enough for several instances and their addresses to fit in one datagram. */
 const dnsPayloadMax = 4096;
 
 export interface Endpoint {
@@ -25,9 +25,9 @@ export class Asker {
   readonly #waiting = new Map<number, { done: (data: Buffer) => void; fail: (error: Error) => void }>();
   #asked = 0;
 
-  /** @param netns file of a network namespace. */
+  /** @param netns The path of a network namespace file. */
   constructor(netns: string) {
-    const program = join(import.meta.dirname, 'asker.mjs');
+    const program = join(import.meta.dirname, 'namespace-client-process.mjs');
     const child = spawn('nsenter', [`--net=${netns}`, process.execPath, program], {
       stdio: ['pipe', 'pipe', 'inherit'],
     });
@@ -39,36 +39,36 @@ export class Asker {
       else waiting?.done(Buffer.from(data, 'base64'));
     });
     child.on('exit', () => {
-      for (const { fail } of this.#waiting.values()) fail(new Error(`the asker in ${netns} has ended`));
+      for (const { fail } of this.#waiting.values()) fail(new Error(`the client in ${netns} has exited`));
     });
     child.stdin.on('error', () => undefined);
     this.#child = child;
   }
 
-  /** In the network of a container that runs. */
+  /** Creates a client in the network namespace of a running container. */
   static async in(engine: TestEngine, container: string): Promise<Asker> {
     return new Asker(`/proc/${await engine.docker('inspect', '-f', '{{.State.Pid}}', container)}/ns/net`);
   }
 
-  /** Sends, and gives what comes back: until the connection ends, or one datagram. */
+  /** Sends data and returns the response: everything until the TCP connection closes, or one UDP datagram. */
   exchange(endpoint: Endpoint, data: string | Uint8Array): Promise<Buffer> {
     const id = this.#asked++;
     const line = { id, ...endpoint, data: Buffer.from(data).toString('base64'), limitMs: answerLimitMs };
     return new Promise((done, fail) => {
-      if (this.#child.exitCode !== null) throw new Error('this asker has ended');
+      if (this.#child.exitCode !== null) throw new Error('this client has exited');
       this.#waiting.set(id, { done, fail });
       this.#child.stdin!.write(`${JSON.stringify(line)}\n`);
     });
   }
 
-  /** What a web server's page or a datagram says, or why nothing is heard. */
+  /** Returns the body of the HTTP or UDP response, or the error message if the request fails. */
   async hears(endpoint: Endpoint): Promise<string> {
     const { protocol, address, port } = endpoint;
     const said = protocol === 'tcp' ? this.page(address, port) : this.exchange(endpoint, '?');
     return (await said.catch((error: Error) => error.message)).toString().trim();
   }
 
-  /** Body of a page. Rejects unless the status is 200. */
+  /** Returns the body of an HTTP response. Rejects unless the status is 200. */
   async page(address: string, port: number, path = '/'): Promise<string> {
     const request = `GET ${path} HTTP/1.0\r\nHost: ${address}\r\n\r\n`;
     const text = (await this.exchange({ protocol: 'tcp', address, port }, request)).toString();
@@ -82,7 +82,7 @@ export class Asker {
     return JSON.parse(await this.page(address, port, path)) as T;
   }
 
-  /** Answer section and additional section of a DNS server. */
+  /** Sends a DNS query and returns the answer and additional sections. */
   async dns(
     server: { readonly address: string; readonly port: number },
     name: string,

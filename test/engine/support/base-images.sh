@@ -1,10 +1,10 @@
 #!/bin/sh
-# Makes the root file systems of stand-ins for the base images that our Dockerfiles name, since the suites pull
-# nothing: Node from its npm package with the libraries it links, tini from Debian's package, everything else busybox.
-# Kept in the folder $1; a second run does nothing. Needs Debian, apt and npm.
+# Builds root file systems that substitute for the Dockerfiles' base images, because the suites pull no images. Node.js
+# comes from its npm package with its shared libraries, tini from Debian's package, and everything else from busybox.
+# The results are cached in the folder $1. The script is idempotent and requires Debian, apt and npm.
 set -eu
 cache=$1
-# Suites run beside each other: the second waits for what the first fetches.
+# Suites run in parallel, so a second run waits until the first has finished downloading.
 mkdir -p "$cache"
 exec 9>"$cache/lock"
 flock 9
@@ -20,7 +20,7 @@ esac
 work=$(mktemp -d "$cache/work.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 
-# A root file system with a shell and its tools.
+# Create a root file system with a shell and basic tools.
 make_root() {
   mkdir -p "$1/bin" "$1/etc" "$1/dev" "$1/proc" "$1/sys" "$1/root" "$1/run" "$1/var" "$1/usr/bin" "$1/usr/local/bin"
   mkdir -m 1777 "$1/tmp"

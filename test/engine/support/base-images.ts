@@ -1,6 +1,6 @@
 /**
- * What building our own images takes where nothing can be pulled: stand-ins for the base images, under their names, and
- * the command line's plugins compose and buildx. Both are fetched once, into `.cache/`.
+ * Provides what is needed to build Portolan's images without a registry: substitutes for the base images under their
+ * original names, and the CLI plugins compose and buildx. Both are downloaded once into `.cache/`.
  */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -15,12 +15,15 @@ export const repository = resolve(import.meta.dirname, '../../..');
 const cache = join(repository, '.cache');
 const baseImagesDir = join(cache, 'base-images');
 const pluginsDir = join(cache, 'docker-cli');
-/** A group nothing on the machine is in: whoever gets at the socket has it from `--group-add`. */
+/** An unused group ID, so that access to the socket can only come from `--group-add`. */
 const socketGroup = 24_242;
-/** Downloads of some 80 MB (ms). */
+/** The timeout for downloading about 80 MB, in ms. */
 const fetchLimitMs = 300_000;
 
-/** Why the images cannot be built here; undefined when they can. Throws with CI=true. Fetches what is missing. */
+/**
+ * Downloads any missing files. Returns the reason why images cannot be built here, or undefined if they can. With
+ * CI=true, it throws instead of returning a reason.
+ */
 export async function buildSkipReason(): Promise<string | undefined> {
   for (const [script, folder] of [
     ['base-images.sh', baseImagesDir],
@@ -38,7 +41,7 @@ export async function buildSkipReason(): Promise<string | undefined> {
   return undefined;
 }
 
-/** An engine of our own whose socket belongs to a group of its own, with the base images. */
+/** A dedicated engine that has the base images and a socket owned by a dedicated group. */
 export class BuildEngine {
   readonly engine: TestEngine;
   /** Path of the engine's socket. */
@@ -63,12 +66,12 @@ export class BuildEngine {
     return build;
   }
 
-  /** What a user types: `stat -c %g /var/run/docker.sock`. */
+  /** Returns the equivalent of `stat -c %g /var/run/docker.sock`. */
   async socketGroup(): Promise<string> {
     return String((await stat(this.socket)).gid);
   }
 
-  /** The docker command line with plugins and environment, in a folder; everything it wrote, also to stderr. */
+  /** Runs the Docker CLI with the plugins, and returns its stdout and stderr. */
   async cli(
     args: readonly string[],
     options: { readonly cwd?: string; readonly env?: Readonly<Record<string, string>> } = {},

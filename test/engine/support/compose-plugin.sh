@@ -1,10 +1,10 @@
 #!/bin/sh
-# Puts the docker command line's plugins compose and buildx into $1/cli-plugins, for use as DOCKER_CONFIG, unless the
-# command line has them. Debian 12 has neither, so they come from the next release of the machine's own archive and are
-# unpacked beside the system, not installed. A second run does nothing. Needs Debian and apt.
+# Unpacks the Docker CLI plugins compose and buildx into $1/cli-plugins, for use as DOCKER_CONFIG, unless the CLI already
+# has them. Debian 12 has neither, so they are downloaded from the next release in the machine's archive, without being
+# installed. The script is idempotent and requires Debian and apt.
 set -eu
 folder=$1
-# Suites run beside each other: the second waits for what the first fetches.
+# Suites run in parallel, so a second run waits until the first has finished downloading.
 mkdir -p "$folder"
 exec 9>"$folder/lock"
 flock 9
@@ -17,7 +17,7 @@ work=$(mktemp -d "$folder/work.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$work/lists/partial"
 
-# The first archive the machine uses, in either form of apt's lists.
+# Find the machine's first Debian archive in either format of apt's source lists.
 uri=$(cat /etc/apt/sources.list /etc/apt/sources.list.d/*.sources /etc/apt/sources.list.d/*.list 2>/dev/null |
   sed -n -e 's/^URIs: *\([^ ]*\).*/\1/p' -e 's/^deb \(\[[^]]*\] \)\{0,1\}\([^ ]*\) .*/\2/p' |
   grep -v -- -security | head -n 1)

@@ -1,7 +1,8 @@
 /**
- * A Docker engine for tests. With DOCKER_HOST set that engine is used; otherwise the suite starts a dockerd of its own:
- * own data, own socket, own network namespace (two daemons in one namespace would overwrite each other's packet
- * filter), reachable at `hostAddress` through a veth pair. It is never the machine's engine that a test kills.
+ * Provides a Docker engine for tests. If DOCKER_HOST is set, that engine is used. Otherwise the suite starts a
+ * dedicated dockerd with separate data, socket and network namespace, because two daemons in one namespace would
+ * overwrite each other's firewall rules. It is reachable at `hostAddress` through a veth pair. Tests never kill the
+ * machine's engine.
  */
 import { execFile, spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
@@ -14,16 +15,19 @@ import { importImages } from './images.ts';
 
 const run = promisify(execFile);
 
-/** DOCKER_HOST as the person gave it, "" for none: tests themselves see no engine (vitest.config.ts). */
+/** The user's original DOCKER_HOST, or "" if it was not set. vitest.config.ts hides the variable from the tests. */
 const givenEngine = process.env['PORTOLAN_TEST_ENGINE'] ?? '';
 
-/** A daemon on a loaded machine takes this long at most, ms. */
+/** The startup timeout of a daemon on a busy machine, in ms. */
 const startMsMax = 60_000;
 const stopMsMax = 20_000;
-/** Daemons at a time; the number is also the third byte of its addresses. */
+/** The maximum number of concurrent daemons. A daemon's slot number is the third byte of its addresses. */
 const slotsMax = 200;
 
-/** Why there can be no engine here; undefined when there can. Throws with CI=true: there nothing may be skipped. */
+/**
+ * Returns the reason why no engine is available, or undefined if one is. With CI=true it throws instead, because CI
+ * must not skip tests.
+ */
 export function engineSkipReason(options: { readonly own?: boolean } = {}): string | undefined {
   const reason = findSkipReason(options.own ?? false);
   if (reason !== undefined && process.env['CI'] === 'true') throw new Error(`engine tests cannot run: ${reason}`);
@@ -45,36 +49,41 @@ function findSkipReason(own: boolean): string | undefined {
 export interface TestEngine {
   /** `unix:///…/docker.sock` or DOCKER_HOST. */
   readonly host: string;
-  /** Whether the daemon is ours: only then {@link killDaemon}, {@link startDaemon}, {@link stopDaemon} work. */
+  /**
+   * Whether the test started the daemon. {@link killDaemon}, {@link startDaemon} and {@link stopDaemon} work only then.
+   */
   readonly own: boolean;
-  /** Where published ports are reached from the tests. */
+  /** The address at which tests reach published ports. */
   readonly hostAddress: string;
-  /** The same over IPv6, from the documentation's range; "" when the engine is not ours. */
+  /** The IPv6 equivalent of `hostAddress`, from the documentation range. It is "" for an external engine. */
   readonly hostAddressV6: string;
-  /** The interface in the namespace that has both; "" when the engine is not ours. */
+  /** The interface in the namespace that has both addresses. It is "" for an external engine. */
   readonly hostInterface: string;
-  /** The network namespace's file for `nsenter --net=`, "" when it is the machine's. */
+  /** The network namespace file for `nsenter --net=`. It is "" for an external engine. */
   readonly netns: string;
-  /** Pid of the daemon; 0 when it is not ours or down. */
+  /** The PID of the daemon, or 0 if it is external or not running. */
   readonly pid: number;
-  /** Runs the docker command line; its trimmed stdout. */
+  /** Runs the Docker CLI and returns its trimmed stdout. */
   docker(...args: string[]): Promise<string>;
-  /** `docker run -d …`; the container's id. It is removed with the engine. */
+  /** Runs `docker run -d …` and returns the container ID. {@link close} removes the container. */
   run(...args: string[]): Promise<string>;
-  /** `docker top`: the command lines that run in the container. */
+  /** Returns the command lines of the container's processes, from `docker top`. */
   top(container: string): Promise<string[]>;
-  /** SIGKILL. Containers go on running with live restore, otherwise until the next start. */
+  /**
+   * Sends SIGKILL to the daemon. Containers keep running with live restore, and otherwise until the daemon's next
+   * start.
+   */
   killDaemon(): Promise<void>;
-  /** SIGTERM, and waits for its end. */
+  /** Sends SIGTERM to the daemon and waits for it to exit. */
   stopDaemon(): Promise<void>;
   startDaemon(): Promise<void>;
-  /** Everything the daemon wrote. */
+  /** Returns the daemon's log. */
   log(): string;
-  /** Removes the containers of {@link run}, and the daemon with everything it left when it is ours. */
+  /** Removes the containers that {@link run} started. A dedicated daemon is also stopped and its files are removed. */
   close(): Promise<void>;
 }
 
-/** @param options.own never DOCKER_HOST's engine, for tests that kill it. */
+/** @param options.own Always starts a dedicated engine and ignores DOCKER_HOST, for tests that kill the engine. */
 export async function startEngine(
   options: { readonly own?: boolean; readonly liveRestore?: boolean; readonly args?: readonly string[] } = {},
 ): Promise<TestEngine> {
@@ -137,15 +146,15 @@ class GivenEngine implements TestEngine {
   }
 
   killDaemon(): Promise<void> {
-    return Promise.reject(new Error('this engine is not ours to kill'));
+    return Promise.reject(new Error('an external engine cannot be killed'));
   }
 
   stopDaemon(): Promise<void> {
-    return Promise.reject(new Error('this engine is not ours to stop'));
+    return Promise.reject(new Error('an external engine cannot be stopped'));
   }
 
   startDaemon(): Promise<void> {
-    return Promise.reject(new Error('this engine is not ours to start'));
+    return Promise.reject(new Error('an external engine cannot be started'));
   }
 
   log(): string {
@@ -214,7 +223,7 @@ class OwnEngine extends GivenEngine {
   override async startDaemon(): Promise<void> {
     const log = await open(join(this.#dir, 'dockerd.log'), 'a');
     const slot = this.#slot;
-    // nsenter and not `ip netns exec`: the latter mounts a new /sys and hides the cgroups.
+    // `ip netns exec` is not used, because it mounts a new /sys that hides the cgroups.
     const child = spawn(
       'nsenter',
       [
@@ -241,7 +250,7 @@ class OwnEngine extends GivenEngine {
     await log.close();
     this.#pid = child.pid ?? 0;
     await waitUntil(
-      'dockerd to answer',
+      'dockerd to respond',
       async () => {
         if (ended) throw new Error(`dockerd ended at its start:\n${this.log().slice(-2000)}`);
         return this.docker('version', '--format', '{{.Server.Version}}').catch(() => undefined);
@@ -253,7 +262,8 @@ class OwnEngine extends GivenEngine {
   override async killDaemon(): Promise<void> {
     process.kill(this.#pid, 'SIGKILL');
     await this.#exited;
-    // Its containerd dies with it. Where pid 1 reaps nobody, the zombie looks alive to the next daemon.
+    // The daemon's containerd exits with it. If PID 1 does not reap processes, the next daemon mistakes the zombie for
+    // a live containerd.
     await this.#endContainerd();
   }
 
@@ -279,7 +289,7 @@ class OwnEngine extends GivenEngine {
       await this.stopDaemon();
     }
     await this.#endContainerd();
-    // Mounts of containers that a killed daemon left would keep the folder busy.
+    // Container mounts that a killed daemon left behind would keep the folder busy.
     const mounts = (await readFile('/proc/self/mounts', 'utf8')).split('\n').map((line) => line.split(' ')[1] ?? '');
     for (const mount of mounts.filter((path) => path.startsWith(`${this.#dir}/`)).toReversed()) {
       await run('umount', ['-l', mount]).catch(() => undefined);
@@ -288,7 +298,7 @@ class OwnEngine extends GivenEngine {
     await freeSlot(this.#slot);
   }
 
-  /** A pid file tells which containerd is ours. */
+  /** Stops this daemon's containerd, which is identified by its PID file. */
   async #endContainerd(): Promise<void> {
     const pidFile = join(this.#dir, 'exec/containerd/containerd.pid');
     const pid = Number(await readFile(pidFile, 'utf8').catch(() => ''));
@@ -300,7 +310,7 @@ class OwnEngine extends GivenEngine {
   }
 }
 
-/** A zombie whose parent does not reap it is not alive. */
+/** Treats a zombie process as dead. */
 function isAlive(pid: number): boolean {
   try {
     return !/^\d+ \(.*\) Z/.test(readFileSync(`/proc/${pid}/stat`, 'utf8'));
@@ -313,12 +323,12 @@ function namespaceOf(slot: number): string {
   return `portolan-${slot}`;
 }
 
-/** First 64 bits of the slot's addresses: the documentation's prefix, so that they lead nowhere else. */
+/** Returns the slot's /64 prefix. It is in the documentation range, so the addresses are not routed anywhere else. */
 function prefixV6(slot: number): string {
   return `2001:db8:213:${slot.toString(16)}`;
 }
 
-/** Makes a network namespace with a veth pair; the namespace's name is the lock of the slot. */
+/** Creates a network namespace with a veth pair. The namespace's name serves as the lock for the slot. */
 async function takeSlot(): Promise<number> {
   for (let slot = 1; slot < slotsMax; slot++) {
     const name = namespaceOf(slot);
@@ -329,7 +339,7 @@ async function takeSlot(): Promise<number> {
     if (taken) continue;
     const [outside, inside] = [`ptl${slot}a`, `ptl${slot}b`];
     const inner = (...args: string[]): Promise<unknown> => run('ip', ['-n', name, ...args]);
-    // A namespace that was deleted a moment ago lives, with its pair, until its last process is gone.
+    // A recently deleted namespace and its veth pair exist until its last process exits.
     await run('ip', ['link', 'delete', outside]).catch(() => undefined);
     await run('ip', ['link', 'add', outside, 'type', 'veth', 'peer', 'name', inside, 'netns', name]);
     await run('ip', ['address', 'add', `10.213.${slot}.1/24`, 'dev', outside]);

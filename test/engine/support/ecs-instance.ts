@@ -1,8 +1,8 @@
 /**
- * An ECS container instance and its surroundings, on one machine: the namespace of a test engine becomes the instance,
- * another one the network around it, with the metadata service, EC2's API and a real Consul server. Nothing leads out
- * of the two. What AWS answers is simulated (simulated-aws.mjs); the way it takes, bridge and hop limit included, is
- * the kernel's.
+ * Simulates an ECS container instance and its VPC on one machine. A test engine's namespace acts as the instance. A
+ * second namespace contains the metadata service, the EC2 API and a real Consul server. Both are isolated from other
+ * networks. The AWS responses are simulated (simulated-aws.mjs), while routing, including the bridge and the hop limit,
+ * uses the real kernel.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
@@ -15,17 +15,17 @@ import { importPrograms } from './program-image.ts';
 
 const run = promisify(execFile);
 
-/** The instance, and the server in the network around it. */
+/** The addresses of the instance and of the Consul server in the VPC. */
 export const instanceAddress = '10.0.1.10';
 export const instanceName = 'i-0a1b2c3d4e5f60718';
 export const serverAddress = '10.0.1.11';
-/** What joins by tag there; the endpoint because no name leads to the simulated API. */
+/** The auto-join string. It sets the endpoint because the simulated API has no DNS name. */
 export const joinString = 'provider=aws tag_key=portolan tag_value=server endpoint=http://10.0.1.2';
-/** Image with what the shipped script finds on Amazon Linux: bash, curl, Docker's command line. */
+/** An image with the tools that the shipped script expects on Amazon Linux: bash, curl and the Docker CLI. */
 const hostImage = 'stand-in/container-instance';
 const stopMsMax = 10_000;
 
-/** One request that the simulated AWS has seen. */
+/** A request that the simulated AWS received. */
 export interface SeenRequest {
   readonly name: 'metadata' | 'ec2' | 'task' | 'introspection';
   readonly method: string;
@@ -71,7 +71,7 @@ export class EcsInstance {
     this.#region = `${basename(build.engine.netns)}-region`;
   }
 
-  /** Requests so far. */
+  /** The requests received so far. */
   get requests(): readonly SeenRequest[] {
     return this.#output
       .split('\n')
@@ -79,7 +79,7 @@ export class EcsInstance {
       .map((line) => JSON.parse(line) as SeenRequest);
   }
 
-  /** Takes the engine's namespace off the machine and connects it with the region. */
+  /** Disconnects the engine's namespace from the machine and connects it to the region's namespace. */
   async #wire(): Promise<void> {
     const instance = basename(this.build.engine.netns);
     const ip = (...args: readonly string[]): Promise<unknown> => run('ip', args);
@@ -94,13 +94,13 @@ export class EcsInstance {
     await ip('-n', instance, 'address', 'add', `${instanceAddress}/24`, 'dev', 'ens5');
     await ip('-n', instance, 'link', 'set', 'ens5', 'up');
     await ip('-n', instance, 'route', 'add', 'default', 'via', '10.0.1.1');
-    // Where the ECS agent answers tasks; the real one redirects it to itself.
+    // This is the address of the task endpoint. The real ECS agent redirects it to itself.
     await ip('-n', instance, 'address', 'add', '169.254.170.2/32', 'dev', 'lo');
     await ip('-n', this.#region, 'rule', 'add', 'from', '169.254.169.254', 'lookup', '169');
     await this.setHopLimit(2);
   }
 
-  /** `HttpPutResponseHopLimit`: through how many routers what the metadata service sends may go, plus one. */
+  /** Sets `HttpPutResponseHopLimit`. Responses from the metadata service can pass through `hops - 1` routers. */
   async setHopLimit(hops: number): Promise<void> {
     await run('ip', [
       ...['-n', this.#region, 'route', 'replace', '10.0.1.0/24', 'dev', 'vpc'],
@@ -126,7 +126,10 @@ export class EcsInstance {
     ]);
   }
 
-  /** Runs the shipped script as cloud-init does, behind the settings; everything it wrote. Rejects when it fails. */
+  /**
+   * Runs the shipped script with the given settings, as cloud-init does, and returns its output. Rejects if the script
+   * fails.
+   */
   async userData(settings: Readonly<Record<string, string>>): Promise<string> {
     const all = {
       ...settings,
@@ -138,17 +141,17 @@ export class EcsInstance {
     return this.build.cli(['exec', ...exports, 'instance', 'bash', '/user-data.sh']);
   }
 
-  /** A folder of this machine that stands for the instance's root, for mounts into containers. */
+  /** A local folder that represents the instance's root for container mounts. */
   get folder(): string {
     return join(this.#dir, 'instance');
   }
 
-  /** A file of the instance. */
+  /** Reads a file on the instance. */
   file(path: string): Promise<string> {
     return this.build.engine.docker('exec', 'instance', 'cat', path);
   }
 
-  /** On the host side of the instance. */
+  /** Runs a command on the instance, in its host network. */
   inside(...command: readonly string[]): Promise<string> {
     return this.build.engine.docker('exec', 'instance', ...command);
   }
@@ -173,7 +176,7 @@ export class EcsInstance {
     const child = this.#spawn(this.#region, [
       ...[this.#consul, 'agent', '-server', '-bootstrap', `-bind=${serverAddress}`, '-node=server'],
       ...[`-data-dir=${join(this.#dir, 'consul')}`, '-hcl=disable_update_check = true'],
-      // A failed member is given up and forgotten sooner, and probed more often, than by default.
+      // Probe more often than the default, so that failed members are detected sooner.
       ...['-hcl=gossip_lan { probe_interval = "300ms" probe_timeout = "200ms" suspicion_mult = 2 }'],
     ]);
     child.stdout?.on('data', (chunk: Buffer) => log.push(chunk.toString()));
@@ -184,14 +187,14 @@ export class EcsInstance {
     );
   }
 
-  /** GET of the real server's API. */
+  /** Sends a GET request to the Consul server's API. */
   async server(path: string): Promise<unknown> {
     const url = `http://127.0.0.1:8500${path}`;
     const { stdout } = await run('nsenter', [`--net=/var/run/netns/${this.#region}`, 'curl', '-sSf', '-m', '5', url]);
     return JSON.parse(stdout) as unknown;
   }
 
-  /** The pool by the real server's word, without the server itself. */
+  /** Returns the members that the Consul server reports, excluding the server itself. */
   async members(): Promise<Readonly<Record<string, Member>>> {
     const statuses = ['none', 'alive', 'leaving', 'left', 'failed'];
     const list = (await this.server('/v1/agent/members')) as readonly {
@@ -239,19 +242,19 @@ export class EcsInstance {
   }
 }
 
-/** More than the test itself may have, an engine on this machine may not be allowed to give. */
+/** Returns this process's hard limit on open files. The engine may not be able to grant more. */
 async function openFilesMax(): Promise<number> {
   return Number(/^Max open files +\d+ +(\d+)/m.exec(await readFile('/proc/self/limits', 'utf8'))?.[1] ?? 1024);
 }
 
-/** `docker run` arguments for a shipped task definition, as the ECS agent of an instance makes them. */
+/** Converts a shipped task definition to `docker run` arguments, as the ECS agent would. */
 export async function taskArguments(
   file: string,
   instance: {
     readonly socket: string;
-    /** Where the instance's folders are on this machine. */
+    /** The local folder that represents the instance's root. */
     readonly folder: string;
-    /** Address of its bridge, which the definition takes to be the default one. */
+    /** The bridge's gateway address. It replaces the default address that the task definition assumes. */
     readonly gateway: string;
     readonly variables: Readonly<Record<string, string>>;
   },

@@ -1,4 +1,4 @@
-/** An agent that runs as a process on the host of a test engine, as root or as somebody with the socket's group. */
+/** Runs an agent as a process on a test engine's host, as root or as a user in the socket's group. */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmod, chown, mkdir, mkdtemp, rm } from 'node:fs/promises';
@@ -16,7 +16,7 @@ export interface AgentPorts {
 
 export const defaultPorts: AgentPorts = { http: 8500, dns: 8600 };
 
-/** For agents that share a network namespace: ports from `first` on, and the arguments that set them. */
+/** Returns ports starting at `first` and the flags that set them, for agents that share a network namespace. */
 export function portsFrom(first: number): { readonly ports: AgentPorts; readonly args: readonly string[] } {
   return {
     ports: { http: first, dns: first + 1 },
@@ -39,7 +39,7 @@ export class HostAgent {
   readonly #env: Readonly<Record<string, string>>;
   #log = '';
 
-  /** @param options.user its number; root when not given. */
+  /** @param options.user The user ID. The default is root. */
   static async start(
     build: BuildEngine,
     options: { readonly firstPort: number; readonly user?: number | undefined },
@@ -47,7 +47,7 @@ export class HostAgent {
     const { firstPort, user } = options;
     const dir = await mkdtemp(join(tmpdir(), 'portolan-host-agent-'));
     const data = join(dir, 'data');
-    // Where everybody can read it.
+    // The program is copied to a location that every user can read.
     const program = join(dir, 'portolan.mjs');
     await mkdir(data);
     copyProgram(bundle, program);
@@ -94,7 +94,7 @@ export class HostAgent {
     return this.#log;
   }
 
-  /** What the command line says to the same user. */
+  /** Runs a CLI command as the agent's user and returns its stdout. */
   async cli(...args: readonly string[]): Promise<string> {
     const options = { env: { ...this.#env }, maxBuffer: 16 << 20 };
     return (await promisify(execFile)('nsenter', [...this.#command, ...args], options)).stdout;

@@ -1,6 +1,4 @@
-/**
- * Images made on the spot from one static busybox: nothing is pulled, so the suites run without a network.
- */
+/** Builds test images from one static busybox binary. Nothing is pulled, so the suites run without network access. */
 import { execFile } from 'node:child_process';
 import { chmod, copyFile, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,7 +7,7 @@ import { promisify } from 'node:util';
 
 const run = promisify(execFile);
 
-/** Image → `docker import --change` lines. All but `acme/bare` hold busybox with its applets. */
+/** The `docker import --change` lines of each image. All images except `acme/bare` contain busybox and its applets. */
 const images: Readonly<Record<string, readonly string[]>> = {
   'acme/one': ['EXPOSE 80/tcp', 'CMD ["httpd","-f","-p","80","-h","/www"]'],
   'acme/two': ['EXPOSE 80/tcp 443/tcp', 'CMD ["httpd","-f","-p","80","-h","/www"]'],
@@ -21,11 +19,11 @@ const images: Readonly<Record<string, readonly string[]>> = {
     'CMD ["httpd","-f","-p","80","-h","/www"]',
     'HEALTHCHECK --interval=1s --timeout=2s --retries=1 CMD [ ! -e /tmp/sick ] && echo well || { echo sick; exit 1; }',
   ],
-  /** No shell, nothing but /sleep and /true. */
+  /** This image has no shell and contains only /sleep and /true. */
   'acme/bare': ['CMD ["/sleep","1000000"]'],
 };
 
-/** busybox looks at its own name, so one binary under another name is that one program. */
+/** busybox selects the applet by the name that it is invoked with. */
 const applets = [
   'sh',
   'sleep',
@@ -52,7 +50,9 @@ const applets = [
   'mkdir',
 ];
 
-/** `serve NAME PORT…`: a web server on each port, whose page is `NAME:PORT`, so that nobody is taken for another. */
+/**
+ * `serve NAME PORT…` starts a web server on each port. Each responds with `NAME:PORT`, so responses cannot be confused.
+ */
 const serve = `#!/bin/sh
 name=$1
 shift
@@ -64,7 +64,7 @@ done
 exec sleep 1000000
 `;
 
-/** Makes the images that the engine behind `docker` does not have yet. */
+/** Builds the images that the engine does not have yet. */
 export async function importImages(docker: (...args: string[]) => Promise<string>): Promise<void> {
   const present = new Set((await docker('images', '--format', '{{.Repository}}')).split('\n'));
   const wanted = Object.entries(images).filter(([name]) => !present.has(name));
@@ -94,7 +94,7 @@ async function shellRoot(root: string, busybox: string): Promise<void> {
     await mkdir(join(root, folder), { recursive: true });
   await copyFile(busybox, join(root, 'bin/busybox'));
   await chmod(join(root, 'bin/busybox'), 0o755);
-  // What HTTP checks of a container with httpd find.
+  // HTTP checks request this page from containers that run httpd.
   await writeFile(join(root, 'www/health'), 'well\n');
   for (const applet of applets) await symlink('busybox', join(root, 'bin', applet));
   await writeFile(join(root, 'bin/serve'), serve, { mode: 0o755 });

@@ -1,7 +1,7 @@
 #!/bin/sh
-# Installs what the engine suites need, on Debian and as root: a Docker engine, a static busybox to make images of, the
-# tools that give each test engine a network namespace of its own, and what stands for a host in containers (curl,
-# systemd). Does nothing when all is there.
+# Installs the dependencies of the engine suites: a Docker engine, a static busybox for building images, the tools that
+# create a network namespace per test engine, and the programs that simulate a host in a container (curl, systemd).
+# The script is idempotent and must run as root on Debian.
 set -eu
 
 missing=''
@@ -23,7 +23,7 @@ fi
 apt-get update -q
 # Debian before 13 ships the client inside docker.io.
 apt-cache show docker-cli >/dev/null 2>&1 || missing=$(echo "$missing" | sed 's/ docker-cli/ docker.io/')
-# A policy of 101 keeps the package from starting a daemon of its own: the suites start theirs.
+# A policy that exits with 101 stops the package from starting a daemon, because the suites start their own.
 printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
 chmod +x /usr/sbin/policy-rc.d
 # shellcheck disable=SC2086

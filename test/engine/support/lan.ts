@@ -1,6 +1,6 @@
 /**
- * Another host beside the host of a test engine, on the wire that led to the machine before: nothing leads out of the
- * two, whatever the agents and services on them ask for.
+ * Adds a second host next to a test engine's host, using the veth pair that previously connected it to the machine. The
+ * two hosts are then isolated, so agents and services on them cannot reach any other network.
  */
 import { execFile } from 'node:child_process';
 import { basename } from 'node:path';
@@ -14,7 +14,7 @@ export class Lan {
   readonly otherHost: string;
   readonly #name: string;
   readonly #host: string;
-  /** The other host, as the engine's has it for its gateway. */
+  /** The address of the other host, which is the gateway of the engine's host. */
   readonly #gateway: string;
 
   private constructor(engine: TestEngine) {
@@ -24,11 +24,11 @@ export class Lan {
     this.otherHost = `/var/run/netns/${this.#name}`;
   }
 
-  /** From here on the tests reach the engine's host only from inside, see {@link Asker}. */
+  /** After this call, tests can reach the engine's host only through a {@link NamespaceClient}. */
   static async connect(engine: TestEngine): Promise<Lan> {
     const lan = new Lan(engine);
     const ip = (...args: readonly string[]): Promise<unknown> => run('ip', args);
-    // The other end of the cable; its addresses stay behind.
+    // This is the outer end of the veth pair. It loses its addresses when it moves to the new namespace.
     const plug = engine.hostInterface.replace(/b$/, 'a');
     await ip('netns', 'add', lan.#name);
     try {
@@ -38,7 +38,8 @@ export class Lan {
       await other('address', 'add', `${lan.#gateway}/24`, 'dev', plug);
       await other('address', 'add', `${engine.hostAddressV6.replace(/::.*$/, '::1')}/64`, 'dev', plug, 'nodad');
       await other('link', 'set', plug, 'up');
-      // The default route stays, since agents look for it; what it would lead to fails at once instead of in vain.
+      // The default route is kept because agents use it. These more specific routes make external connections fail
+      // immediately.
       for (const half of ['0.0.0.0/1', '128.0.0.0/1']) {
         await ip('-n', lan.#host, 'route', 'add', 'unreachable', half);
       }
@@ -50,8 +51,8 @@ export class Lan {
   }
 
   /**
-   * Gives the container behind a process an interface of its own in the network around the host, as ECS gives one to a
-   * task in network mode awsvpc. The engine knows nothing of it.
+   * Gives the container of a process its own interface on the external network, as ECS does for an awsvpc task. The
+   * engine does not manage this interface.
    */
   async attach(pid: string, address: string): Promise<void> {
     const gateway = address.replace(/\d+$/, '1');

@@ -1,4 +1,4 @@
-/** Images made of programs of this machine with the libraries they link, over busybox: nothing is pulled. */
+/** Builds images from busybox and local programs with their shared libraries, so nothing is pulled. */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { chmod, copyFile, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
@@ -11,9 +11,9 @@ import type { TestEngine } from './dockerd.ts';
 const run = promisify(execFile);
 
 /**
- * @param options.programs names on the PATH, or paths
- * @param options.files path → text
- * @param options.changes lines of a Dockerfile
+ * @param options.programs Program names on the PATH, or paths.
+ * @param options.files The contents of additional files, by path.
+ * @param options.changes Dockerfile instructions.
  */
 export async function importPrograms(
   engine: TestEngine,
@@ -33,7 +33,7 @@ export async function importPrograms(
     for (const program of ['busybox', ...options.programs]) {
       const from = (await run('sh', ['-c', `command -v ${program}`])).stdout.trim();
       await put(from, join(root, 'bin', basename(program)));
-      // Fails for programs that link nothing.
+      // ldd fails for statically linked programs.
       const { stdout } = await run('ldd', [from]).catch(() => ({ stdout: '' }));
       for (const [library] of stdout.matchAll(/\/[^ )]+/g)) await put(library, join(root, library));
     }
@@ -58,7 +58,10 @@ async function put(from: string, to: string): Promise<void> {
   await chmod(to, 0o755);
 }
 
-/** The real Consul's binary, or the reason why there is none. Throws with CI=true. */
+/**
+ * Returns the path of the Consul binary, or the reason why it is unavailable. With CI=true, it throws instead of
+ * returning a reason.
+ */
 export async function realConsul(): Promise<{ readonly binary: string } | { readonly reason: string }> {
   try {
     const script = join(repository, 'test/bench/support/peer.sh');

@@ -1,4 +1,4 @@
-/** The engine port on a test engine, with what it logs and counts. */
+/** Creates an engine client for a test engine and records its log lines and counters. */
 import { DockerodeEngine } from '../../../src/platform/docker/dockerode-engine.ts';
 import { engineEndpoint } from '../../../src/platform/docker/endpoint.ts';
 import { SystemClock } from '../../../src/platform/system-clock.ts';
@@ -11,7 +11,7 @@ export interface RealEngine {
   readonly counters: Map<string, number>;
 }
 
-/** @param options.remote the engine's processes are not visible, as for an agent in a container of its own. */
+/** @param options.remote Hides the engine's processes, as for an agent that runs in a container. */
 export function realEngine(host: string, options: { readonly remote?: boolean } = {}): RealEngine {
   const { logger, lines } = recordingLogger();
   const { metrics, counters } = recordingMetrics();

@@ -1,6 +1,6 @@
 /**
- * An engine with an agent that watches it, and what that agent says about one container, in a form that a table can
- * hold: our own marks taken out, IDs without the host's part.
+ * Runs an engine with an agent that watches it. It returns a container's services in a form that suits test tables,
+ * without ownership metadata and without the host name in the IDs.
  */
 import { execFile } from 'node:child_process';
 import { connect } from 'node:net';
@@ -12,15 +12,15 @@ import { waitUntil } from '../../helpers/wait.ts';
 import { startEngine, type TestEngine } from './dockerd.ts';
 
 export const bundle = resolve(import.meta.dirname, '../../../dist/portolan.js');
-/** First part of every service ID of these tests. */
+/** The host name that starts every default service ID in these tests. */
 export const hostName = 'reghost';
-/** What the agent must have done after this time on a loaded machine, ms. */
+/** The time for the agent to reach the expected state on a busy machine, in ms. */
 const settleLimitMs = 20_000;
 const dnsLimitMs = 5_000;
 const markKeys = /^(external-source|portolan-.*)$/;
 
 export interface SeenService {
-  /** Without `reghost:<container>:` where it begins so. */
+  /** The ID without the prefix `reghost:<container>:`. */
   readonly id: string;
   readonly name: string;
   readonly address: string;
@@ -76,7 +76,7 @@ export class Registered {
   readonly agent: AgentProcess;
   readonly #dnsPort: number;
 
-  /** @param block lines of the `registrator` block of the configuration. */
+  /** @param block Additional lines for the `registrator` block of the configuration. */
   static async start(
     ports: { readonly http: number; readonly dns: number },
     block = '',
@@ -116,12 +116,12 @@ export class Registered {
     await this.engine.close();
   }
 
-  /** Services of one container, by our mark, in order of ID. */
+  /** Returns the agent's services that one container owns, sorted by ID. */
   async services(container: { readonly id: string; readonly name: string }): Promise<readonly SeenService[]> {
     return seen((await this.agent.get('/v1/agent/services')).json, container);
   }
 
-  /** The same in the catalog. */
+  /** Returns the catalog's services that one container owns, sorted by ID. */
   async inCatalog(container: { readonly id: string; readonly name: string }): Promise<readonly SeenService[]> {
     const { json } = await this.agent.get('/v1/agent/self');
     const node = (json as { Config: { NodeName: string } }).Config.NodeName;
@@ -136,7 +136,7 @@ export class Registered {
       .map(({ Type, Status, Output }) => ({ type: Type, status: Status, output: Output }));
   }
 
-  /** `address:port` of every instance that DNS gives out, over TCP so that nothing is cut off. */
+  /** Returns the `address:port` of every instance in DNS. It uses TCP to avoid truncation. */
   async inDns(service: string): Promise<readonly string[]> {
     const query = streamEncode({
       type: 'query',
@@ -155,7 +155,7 @@ export class Registered {
     return [...new Set(endpoints)];
   }
 
-  /** Waits until `look` gives what is expected; the last thing seen otherwise, for the assertion to show. */
+  /** Polls until the value satisfies `good`. On timeout, returns the last value so that the assertion can show it. */
   async settled<T>(look: () => Promise<T>, good: (value: T) => boolean, limitMs = settleLimitMs): Promise<T> {
     let last = await look();
     const end = performance.now() + limitMs;
@@ -166,7 +166,7 @@ export class Registered {
     return last;
   }
 
-  /** Waits until the container has exactly so many services. */
+  /** Waits until the container has exactly `count` services. */
   instances(container: { readonly id: string; readonly name: string }, count: number): Promise<readonly SeenService[]> {
     return waitUntil(
       () => `${count} services of ${container.name}\n${this.agent.log.slice(-3000)}`,
@@ -182,7 +182,7 @@ export class Registered {
     return { id: await this.engine.run('--name', name, ...args), name };
   }
 
-  /** `portolan registrator explain` beside the engine. */
+  /** Runs `portolan registrator explain` against the engine. */
   async explain(...args: readonly string[]): Promise<readonly Explained[]> {
     const { containers } = JSON.parse(await this.explainText('-format=json', ...args)) as { containers: Explained[] };
     return containers;
@@ -206,7 +206,7 @@ export class Registered {
   }
 }
 
-/** Services with our mark of the container, whoever holds them. */
+/** Selects the services whose ownership metadata names the container. */
 export function seen(services: unknown, container: { readonly id: string; readonly name: string }): SeenService[] {
   return Object.values(services as Record<string, AgentService>)
     .filter(({ Meta }) => Meta?.['portolan-container'] === container.id)

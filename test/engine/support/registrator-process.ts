@@ -1,10 +1,10 @@
-/** `portolan registrator` as a process of its own, and the Consul that it may stand beside. */
+/** Runs `portolan registrator` as a separate process, and locates the Consul binary to test it with. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { resolve } from 'node:path';
 import { bundle } from './registered.ts';
 
-/** What a process needs to end on a loaded machine, ms. */
+/** The time that a process has to exit on a busy machine, in ms. */
 const endLimitMs = 20_000;
 
 export class RegistratorProcess {
@@ -28,7 +28,10 @@ export class RegistratorProcess {
     return this.#child.exitCode === null && this.#child.signalCode === null;
   }
 
-  /** Waits for its end. @returns the exit code; null when a signal ended it. */
+  /**
+   * Waits for the process to exit.
+   * @returns The exit code, or null if a signal terminated it.
+   */
   async ended(): Promise<number | null> {
     const timer = setTimeout(() => this.#child.kill('SIGKILL'), endLimitMs);
     if (this.running) await once(this.#child, 'exit');
@@ -42,7 +45,7 @@ export class RegistratorProcess {
   }
 }
 
-/** Path of Consul 1.8.7, or undefined where it cannot be had. */
+/** Returns the path of Consul 1.8.7, or undefined if it is unavailable. */
 export function consulPath(): string | undefined {
   const script = resolve(import.meta.dirname, '../../bench/support/peer.sh');
   try {

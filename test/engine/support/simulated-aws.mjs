@@ -1,9 +1,10 @@
-// The parts of AWS that an agent on an ECS instance meets, simulated: a program because it runs in a network namespace.
+// Simulates the AWS endpoints that an agent on an ECS instance uses. It is a separate program because it runs in a
+// network namespace.
 //
-//   node simulated-aws.mjs region   the metadata service (version 2 only) and EC2's API, on the network's side
-//   node simulated-aws.mjs host     what the ECS agent serves on the instance itself
+//   node simulated-aws.mjs region   the metadata service (version 2 only) and the EC2 API, in the VPC
+//   node simulated-aws.mjs host     the ECS agent's endpoints, on the instance
 //
-// Writes `ready` and then a line of JSON for each request, so that a test can see who was asked for what.
+// It prints `ready` and then one JSON line per request, so that tests can inspect the requests.
 import { createServer } from 'node:http';
 
 const instanceId = 'i-0a1b2c3d4e5f60718';
@@ -13,7 +14,7 @@ const roleName = 'container-instance';
 const token = 'simulated-metadata-token';
 const cluster = 'harbour';
 const taskArn = `arn:aws:ecs:${region}:123456789012:task/${cluster}/0123456789abcdef0123456789abcdef`;
-/** Access keys that EC2's API knows, with what has to come along. */
+/** The access keys that the EC2 API accepts, with their secrets and session tokens. */
 const keys = new Map([
   ['ASIAINSTANCE', { secret: 'instance-secret', session: 'instance-session' }],
   ['ASIATASK', { secret: 'task-secret', session: 'task-session' }],
@@ -31,7 +32,7 @@ const document = (accessKeyId) => {
   });
 };
 
-/** Two servers, one of which is gone, this instance, and one that has nothing to do with it. */
+/** A running server, a terminated server, this instance and an unrelated instance. */
 const instances = [
   { id: 'i-1', ip: '10.0.1.11', state: 'running', tags: { portolan: 'server' } },
   { id: 'i-2', ip: '10.0.1.99', state: 'terminated', tags: { portolan: 'server' } },
@@ -39,7 +40,7 @@ const instances = [
   { id: 'i-4', ip: '10.0.1.98', state: 'running', tags: { portolan: 'servers' } },
 ];
 
-/** Requests by service; each gives `[status, body, headers]` or nothing for 404. */
+/** The request handlers by service. Each returns `[status, body, headers]`, or undefined for a 404. */
 const services = {
   metadata({ method, path, headers }) {
     if (path === '/latest/api/token') {
@@ -81,7 +82,7 @@ const services = {
     const found = instances.filter(({ state, tags }) =>
       filters.every(([name, value]) => (name.startsWith('tag:') ? tags[name.slice(4)] : state) === value),
     );
-    // An empty first page, as the real one gives when filters apply after paging.
+    // The first page is empty, which happens in the real API because it filters after paging.
     const items = form.has('NextToken') ? found : [];
     return [
       200,
@@ -126,7 +127,7 @@ const services = {
   },
 };
 
-/** Service, address, port, by where the program runs. */
+/** The services, addresses and ports for each mode of this program. */
 const listeners = {
   region: [
     ['metadata', '169.254.169.254', 80],

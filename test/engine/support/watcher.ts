@@ -1,4 +1,4 @@
-/** An agent that watches the engine, asked from its host: its catalog, its DNS and what it says of a container. */
+/** Queries the catalog, DNS and container explanations of an agent, from the agent's host. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RecordType, StringAnswer } from 'dns-packet';
 import type { Asker, Endpoint } from './asker.ts';
@@ -6,11 +6,11 @@ import type { BuildEngine } from './base-images.ts';
 import { type AgentPorts, defaultPorts, type HostAgent } from './host-agent.ts';
 import type { Explained } from './registered.ts';
 
-/** An instance as the catalog has it. */
+/** A service instance in the catalog. */
 export interface Catalogued {
   readonly name: string;
   readonly protocol: Endpoint['protocol'];
-  /** Its address and the tagged ones. */
+  /** The instance's address and its tagged addresses. */
   readonly endpoints: readonly Endpoint[];
 }
 
@@ -37,7 +37,7 @@ export class Watcher {
   readonly #explain: () => Promise<string>;
   readonly #log: () => Promise<string>;
 
-  /** @param asker somebody on the agent's host. */
+  /** @param asker A client on the agent's host. */
   static onHost(asker: Asker, agent: HostAgent): Watcher {
     return new Watcher(asker, '127.0.0.1', agent.ports, {
       explain: () => agent.cli(...explainCommand),
@@ -45,7 +45,7 @@ export class Watcher {
     });
   }
 
-  /** @param asker somebody on the host of the agent's container. */
+  /** @param asker A client on the host of the agent's container. */
   static async inContainer(
     asker: Asker,
     build: BuildEngine,
@@ -74,13 +74,13 @@ export class Watcher {
     this.#log = user.log;
   }
 
-  /** Waits until it has elected itself. */
+  /** Waits until the agent has elected itself leader. */
   async answers(limitMs: number): Promise<void> {
     const end = performance.now() + limitMs;
     for (;;) {
       const leader = await this.#get<string>('/v1/status/leader').catch(() => '');
       if (leader !== '') return;
-      if (performance.now() > end) throw new Error(`the agent does not answer\n${(await this.#log()).slice(-3000)}`);
+      if (performance.now() > end) throw new Error(`the agent does not respond\n${(await this.#log()).slice(-3000)}`);
       await sleep(200);
     }
   }
@@ -94,7 +94,7 @@ export class Watcher {
     return this.#asker.dns(server, `${service}.service.consul`, type);
   }
 
-  /** What the catalog has of a container. */
+  /** Returns a container's services from the catalog. */
   async services(container: string): Promise<readonly Catalogued[]> {
     const { Config } = await this.#get<{ Config: { NodeName: string } }>('/v1/agent/self');
     const node = await this.#get<{ Services: Readonly<Record<string, CatalogService>> }>(
@@ -116,12 +116,12 @@ export class Watcher {
       });
   }
 
-  /** Names of all services but the agent's own. */
+  /** Returns the names of all services except `consul`. */
   async names(): Promise<readonly string[]> {
     return Object.keys(await this.#get<object>('/v1/catalog/services')).filter((name) => name !== 'consul');
   }
 
-  /** Where SRV records lead, each place once. */
+  /** Returns the unique targets of the service's SRV records. */
   async srv(name: string): Promise<readonly Server[]> {
     const { answers, additionals } = await this.#dns(name, 'SRV');
     const places = new Map<string, Server>();
@@ -135,9 +135,9 @@ export class Watcher {
     return [...places.values()];
   }
 
-  /** Where DNS sends those who ask for the service, by SRV, A and AAAA records. */
+  /** Returns the service's endpoints from its SRV, A and AAAA records. */
   async inDns({ name, protocol, endpoints }: Catalogued): Promise<readonly Endpoint[]> {
-    // Of names that several ports or protocols share, only this instance's.
+    // Several ports or protocols can share a name, so only this instance's ports are kept.
     const ports = new Set(endpoints.map(({ port }) => port));
     const found = (await this.srv(name)).filter(({ port }) => ports.has(port)).map((each) => ({ protocol, ...each }));
     for (const type of ['A', 'AAAA'] as const) {

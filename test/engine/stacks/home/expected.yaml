@@ -1,13 +1,13 @@
 explain:
   homeassistant:
-    - 'left out: no exposed or published ports; set SERVICE_PORT to the port it listens on'
+    - 'skipped: no exposed or published ports; set SERVICE_PORT to the port it listens on'
   mosquitto:
     - eclipse-mosquitto-1883 at host:1883
     - eclipse-mosquitto-9001 at host:9001
   node-exporter:
     - node-exporter at host:9100
   pihole:
-    - '67/udp left out: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
+    - '67/udp skipped: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
     - pihole-53 at host:53
     - pihole-53 at host:53/udp
     - pihole-80 at host:8053

@@ -2,7 +2,7 @@ explain:
   app:
     - blog at host:8000
   postgres:
-    - '5432/tcp left out: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
+    - '5432/tcp skipped: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
 dns:
   blog:
     - 'host:8000: blog:8000'

@@ -1,11 +1,11 @@
 explain:
   consumer:
-    - '9102/tcp left out: ignored by env SERVICE_IGNORE; remove env SERVICE_IGNORE'
+    - '9102/tcp skipped: ignored by env SERVICE_IGNORE; remove env SERVICE_IGNORE'
   frontend:
     - frontend at host:80
     - frontend-tls at host:443
   rabbit:
-    - '4369/tcp 5671/tcp 15671/tcp 15691/tcp 15692/tcp 25672/tcp left out: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
+    - '4369/tcp 5671/tcp 15671/tcp 15691/tcp 15692/tcp 25672/tcp skipped: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
     - amqp at host:5672
     - rabbit-ui at host:15672
   redis:

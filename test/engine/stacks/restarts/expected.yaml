@@ -1,8 +1,8 @@
 explain:
   backup:
-    - 'left out: the container is exited (exit code 0); start it'
+    - 'skipped: the container is exited (exit code 0); start it'
   broken:
-    - 'left out: the container is exited (exit code 1); start it'
+    - 'skipped: the container is exited (exit code 1); start it'
   flaky:
     - 'importer at host:7070, critical: restart loop: 5 starts within 5m0s, last exit code 1'
   metrics:

@@ -4,7 +4,7 @@ explain:
     - api at host:*
     - api at host:*
   db:
-    - '33060/tcp left out: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
+    - '33060/tcp skipped: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
     - mysql at host:3306
   lb:
     - haproxy-80 at host:8080

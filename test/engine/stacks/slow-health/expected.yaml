@@ -1,12 +1,12 @@
 explain:
   keycloak:
-    - '8443/tcp left out: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
+    - '8443/tcp skipped: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
     - 'keycloak at host:8080, critical: the HEALTHCHECK has not decided yet: it runs for the first time 5m0s after the start. SERVICE_CHECK_HEALTH_STARTING=passing counts it as healthy until it has decided'
   search:
-    - '9300/tcp left out: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
+    - '9300/tcp skipped: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
     - "elasticsearch at host:9200, critical: the container's HEALTHCHECK"
   wiki:
-    - '3443/tcp left out: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
+    - '3443/tcp skipped: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
     - wiki at host:8082
 dns:
   elasticsearch: []

@@ -1,6 +1,6 @@
 explain:
   gluetun:
-    - '8000/tcp left out: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
+    - '8000/tcp skipped: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
     - gluetun-8080 at host:8080
     - gluetun-8388 at host:8388
     - gluetun-8388 at host:8388/udp
@@ -9,7 +9,7 @@ explain:
   prowlarr:
     - prowlarr at host:9696
   qbittorrent:
-    - '6881/tcp 6881/udp left out: not published on the host by gluetun, whose network it uses; publish it there: -p 6881:6881 for gluetun; or set SERVICE_INTERNAL=true'
+    - '6881/tcp 6881/udp skipped: not published on the host by gluetun, whose network it uses; publish it there: -p 6881:6881 for gluetun; or set SERVICE_INTERNAL=true'
     - qbittorrent at host:8080
 dns:
   gluetun-8080:

@@ -2,9 +2,9 @@ explain:
   api:
     - api at container:3000
   portolan:
-    - 'left out: this is the container the agent itself runs in; nothing to set: the agent registers itself'
+    - 'skipped: this is the container the agent itself runs in; nothing to set: the agent registers itself'
   redis:
-    - '6379/tcp left out: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
+    - '6379/tcp skipped: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
   web:
     - web at gateway:8080
 dns:

@@ -1,5 +1,5 @@
-// Runs in somebody's network namespace and does there what the test says on standard input, a JSON object a line:
-// connects or sends, and gives back what was answered. Several at a time, in any order.
+// A network client that runs inside a network namespace. It reads one JSON request per line from stdin, sends it over
+// TCP or UDP, and writes the response to stdout. Requests run concurrently and may complete in any order.
 import { createSocket } from 'node:dgram';
 import { connect, isIPv6 } from 'node:net';
 import { createInterface } from 'node:readline';
@@ -17,7 +17,7 @@ const exchange = {
     const socket = createSocket(isIPv6(address) ? 'udp6' : 'udp4');
     socket.on('message', (message) => done(undefined, message));
     socket.on('error', done);
-    // Connected, so that an answer from another address than the one asked is none, as for most programs.
+    // The socket is connected so that, as in most programs, a reply from a different address is ignored.
     socket.connect(port, address, (error) => (error ? done(error) : socket.send(data)));
     return () => socket.close();
   },
@@ -39,7 +39,7 @@ createInterface({ input: process.stdin }).on('line', (line) => {
   try {
     end = exchange[asked.protocol]({ ...asked, data: Buffer.from(asked.data, 'base64') }, answer);
   } catch (error) {
-    // Port 0 and the like.
+    // For example, port 0 throws synchronously.
     answer(error);
   }
 });
