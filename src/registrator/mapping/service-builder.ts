@@ -3,7 +3,6 @@
  * is recorded with its reason.
  */
 import {
-  type CheckDefinition,
   consulServiceId,
   consulServiceName,
   type ServiceDefinition,
@@ -28,8 +27,8 @@ import { markOf, sealed } from '../reconcile/ownership.ts';
 import type { Settings } from '../settings.ts';
 import { locate, type Place } from './address.ts';
 import type { HostBinding } from './bindings.ts';
-import { checkTargetOf } from './check-target.ts';
-import { buildChecks, type FedCheck } from './checks.ts';
+import { checkTargetOf, type Endpoint } from './check-target.ts';
+import { buildChecks, type BuiltChecks, type FedCheck } from './checks.ts';
 import { byFlag, byLabel, type Decision, type Setting, type Skipped } from './decisions.ts';
 import { buildMeta } from './meta.ts';
 import { defaultId, namesFor, orchestratorName } from './naming.ts';
@@ -59,6 +58,20 @@ export interface DesiredService {
 interface Origin {
   readonly candidate: Candidate | undefined;
   readonly binding: HostBinding | undefined;
+}
+
+/** The choices that are made for one service before its tags, metadata and checks are built. */
+interface ServiceDraft extends Origin {
+  readonly name: string;
+  readonly id: string;
+  /** Identifies the service within its container in the ownership metadata, such as `80/tcp@9002`. */
+  readonly portKey: string;
+  readonly located: Place;
+  readonly applied: Applied;
+  /** The decisions about the name, ID, address and port. The name decision is first. */
+  readonly decisions: readonly Decision[];
+  /** The ID of the main service, if this service is an alias. */
+  readonly aliasOf: string | undefined;
 }
 
 export class ServiceBuilder {
@@ -188,7 +201,7 @@ export class ServiceBuilder {
         { what: 'id', value: serviceId, because: id.because, set: [own('ID', serviceId)] },
         ...located.decisions,
       ];
-      this.#push(name, serviceId, key, located, applied, origin, decisions, alias?.of);
+      this.#push({ ...origin, name, id: serviceId, portKey: key, located, applied, decisions, aliasOf: alias?.of });
     };
     const alias = applied.filled('alias');
     const suffix = candidate !== undefined && group && alias?.scope.kind === 'all' ? `-${candidate.port}` : '';
@@ -215,18 +228,9 @@ export class ServiceBuilder {
     return [own('NAME', called.name), byFlag('nameFrom', source, `names all containers as ${source} does`)];
   }
 
-  #push(
-    name: string,
-    id: string,
-    portKey: string,
-    located: Place,
-    applied: Applied,
-    { candidate, binding }: Origin,
-    decisions: Decision[],
-    aliasOf: string | undefined,
-  ): void {
-    const { inspect } = this.#facts;
-    const settings = this.#settings;
+  /** Builds one service and adds it, unless it is invalid or exceeds a limit. */
+  #push(draft: ServiceDraft): void {
+    const { name, id, applied, candidate, decisions } = draft;
     // Rejected services count too, because the limit also bounds the work.
     this.#size += applied.size + name.length;
     if (!this.#hasRoom()) return;
@@ -235,24 +239,75 @@ export class ServiceBuilder {
       this.#refuse(candidate, refusal);
       return;
     }
-    const unasked = serviceNameDnsProblem(name);
-    if (unasked !== undefined) {
+    const dnsProblem = serviceNameDnsProblem(name);
+    if (dnsProblem !== undefined) {
       this.#notes.add(
-        `${decisions[0]!.because}: nobody can ask DNS for a service named ${JSON.stringify(name)}, ${unasked}; set SERVICE_NAME to letters, digits and dashes`,
+        `${decisions[0]!.because}: nobody can ask DNS for a service named ${JSON.stringify(name)}, ${dnsProblem}; set SERVICE_NAME to letters, digits and dashes`,
       );
     }
-    const network = chooseNetwork(this.#facts.owner ?? inspect, applied, settings);
-    const render = (source: string, template: string | Template): string =>
-      this.#templates.render(source, template, network?.name ?? '');
-    const protocol = candidate?.protocol ?? 'tcp';
+
+    const service = this.#buildService(draft);
+    const tags = service.definition.tags ?? [];
+    const checks = service.definition.checks ?? [];
+    // Each check record in the catalog repeats the name and the tags of its service.
+    const size = JSON.stringify(service).length + checks.length * (name.length + tags.join().length);
+    this.#size += size;
+    if (size > serviceSizeMax) {
+      const reason = `a service with its checks may have at most ${serviceSizeMax} characters`;
+      this.#refuse(candidate, { reason, hint: 'shorten its labels' });
+      return;
+    }
+    this.#checks += checks.length;
+    if (!this.#hasRoom()) return;
+    this.#builtIds.add(id);
+    this.services.push(service);
+  }
+
+  #buildService(draft: ServiceDraft): DesiredService {
+    const { name, id, portKey, located, applied, candidate, binding } = draft;
+    const network = chooseNetwork(this.#facts.owner ?? this.#facts.inspect, applied, this.#settings);
+    const { tags, decision: tagsDecision } = this.#buildTags(draft, network?.name ?? '');
+    const meta = this.#buildMeta(draft, network?.name ?? '');
+    const { checks, fed, decisions: checkDecisions } = this.#buildChecks(draft, network?.address);
+    const definition = sealed(
+      {
+        id,
+        name,
+        address: located.address,
+        port: located.port,
+        tags,
+        meta,
+        ...(located.tagged === undefined ? {} : { taggedAddresses: located.tagged }),
+        ...this.#extras(applied),
+        checks,
+      },
+      new Set(fed.map((each) => each.checkId)),
+    );
+    return {
+      id,
+      hasDefaultId: id === defaultId(this.#facts, candidate?.port ?? 0, protocolOf(draft), this.#settings.hostname),
+      hasOwnPort: candidate !== undefined && (binding !== undefined || candidate.saidBy === undefined),
+      hasOwnAddress: located.isAddressFromLabel !== true,
+      definition,
+      fed,
+      port: portKey,
+      decisions: [...draft.decisions, tagsDecision, ...checkDecisions],
+    };
+  }
+
+  /** Combines the tags from labels, from `-tags` and from the protocol, in that order. */
+  #buildTags(draft: ServiceDraft, network: string): { tags: string[]; decision: Decision } {
+    const { applied } = draft;
+    const settings = this.#settings;
+    const protocol = protocolOf(draft);
     const tagVariable = applied.get('tags');
     const tagTemplate = applied.filled('template_tags');
     const fromLabels = unique([
       ...splitTags(tagVariable?.value ?? ''),
-      ...(tagTemplate ? splitTags(render(tagTemplate.source, tagTemplate.value)) : []),
+      ...(tagTemplate ? splitTags(this.#templates.render(tagTemplate.source, tagTemplate.value, network)) : []),
     ]);
     const fromSettings = unique([
-      ...splitTags(render('-tags', settings.tagsTemplate)),
+      ...splitTags(this.#templates.render('-tags', settings.tagsTemplate, network)),
       ...(protocol === 'tcp' ? [] : [protocol]),
     ]);
     if (Math.max(fromLabels.length, fromSettings.length) > tagsPerServiceMax) {
@@ -267,7 +322,7 @@ export class ServiceBuilder {
     }
     const tagSources = [tagVariable?.source, tagTemplate?.source, settings.tags === '' ? undefined : '-tags'];
     const tagsBecause = tagSources.filter((each) => each !== undefined).join(', ');
-    decisions.push({
+    const decision: Decision = {
       what: 'tags',
       value: withoutUrlPasswords(tags.map((tag) => tag.replaceAll(',', String.raw`\,`)).join(',')),
       because: tagsBecause || (tags.length === 0 ? 'no label sets any' : `${protocol} port`),
@@ -275,8 +330,15 @@ export class ServiceBuilder {
         byLabel(tagVariable?.name ?? 'SERVICE_TAGS', tagVariable && withoutUrlPasswords(tagVariable.value)),
         ...(settings.tags === '' ? [] : [byFlag('tags', settings.tags)]),
       ],
-    });
+    };
+    return { tags, decision };
+  }
 
+  /** Combines automatic metadata, the operator's templates and labels. A later source overrides an earlier one. */
+  #buildMeta({ applied, portKey }: ServiceDraft, network: string): Record<string, string> {
+    const settings = this.#settings;
+    const render = (source: string, template: string | Template): string =>
+      this.#templates.render(source, template, network);
     const { meta, notes } = buildMeta(
       [
         ...(settings.autoMeta ? this.#autoMeta() : []),
@@ -292,79 +354,42 @@ export class ServiceBuilder {
           return isMetadataKey(key) ? [{ key, value, source }] : [];
         }),
       ],
-      markOf({ engine: settings.engine.id, container: inspect.Id, port: portKey }),
+      markOf({ engine: settings.engine.id, container: this.#facts.inspect.Id, port: portKey }),
     );
     this.#notes.addAll(notes);
+    return meta;
+  }
 
-    const endpoint = { facts: this.#facts, candidate, binding, place: located, containerAddress: network?.address };
+  /** Builds the service's checks. An alias has only one check, which follows the main service. */
+  #buildChecks(draft: ServiceDraft, containerAddress: string | undefined): Omit<BuiltChecks, 'notes'> {
+    const { id, located, applied, candidate, binding, aliasOf } = draft;
+    if (aliasOf !== undefined) {
+      const checkId = `service:${id}`;
+      const because = applied.filled('alias')!.source;
+      return {
+        checks: [{ id: checkId, name: `Alias of ${aliasOf}`, aliasService: aliasOf }],
+        fed: [],
+        decisions: [{ what: `check ${checkId}`, value: `alias of ${aliasOf}`, because, set: [] }],
+      };
+    }
+    const endpoint: Endpoint = { facts: this.#facts, candidate, binding, place: located, containerAddress };
     const built = buildChecks(
       {
         serviceId: id,
-        inspect,
+        inspect: this.#facts.inspect,
         address: located.address,
         port: located.port,
-        protocol,
+        protocol: protocolOf(draft),
         containerPort: candidate?.port ?? located.port,
-        target: (over) => checkTargetOf(endpoint, over, settings),
+        target: (protocol) => checkTargetOf(endpoint, protocol, this.#settings),
         note: this.#facts.note,
-        misread: aliasOf === undefined ? misreadOf(applied) : [],
+        misread: misreadOf(applied),
       },
       applied,
-      settings,
+      this.#settings,
     );
-    const aliasCheck: CheckDefinition | undefined =
-      aliasOf === undefined ? undefined : { id: `service:${id}`, name: `Alias of ${aliasOf}`, aliasService: aliasOf };
-    if (aliasOf === undefined) this.#notes.addAll(built.notes);
-    const checks = aliasCheck ? [aliasCheck] : built.checks;
-    const fed = aliasCheck ? [] : built.fed;
-    const definition = sealed(
-      {
-        id,
-        name,
-        address: located.address,
-        port: located.port,
-        tags,
-        meta,
-        ...(located.tagged === undefined ? {} : { taggedAddresses: located.tagged }),
-        ...this.#extras(applied),
-        checks,
-      },
-      new Set(fed.map((each) => each.checkId)),
-    );
-    const service: DesiredService = {
-      id,
-      hasDefaultId: id === defaultId(this.#facts, candidate?.port ?? 0, protocol, settings.hostname),
-      hasOwnPort: candidate !== undefined && (binding !== undefined || candidate.saidBy === undefined),
-      hasOwnAddress: located.isAddressFromLabel !== true,
-      definition,
-      fed,
-      port: portKey,
-      decisions: [
-        ...decisions,
-        ...(aliasCheck
-          ? [
-              {
-                what: `check service:${id}`,
-                value: `alias of ${aliasOf}`,
-                because: applied.filled('alias')!.source,
-                set: [],
-              },
-            ]
-          : built.decisions),
-      ],
-    };
-    // Each check record in the catalog repeats the name and the tags of its service.
-    const size = JSON.stringify(service).length + checks.length * (name.length + tags.join().length);
-    this.#size += size;
-    if (size > serviceSizeMax) {
-      const reason = `a service with its checks may have at most ${serviceSizeMax} characters`;
-      this.#refuse(candidate, { reason, hint: 'shorten its labels' });
-      return;
-    }
-    this.#checks += checks.length;
-    if (!this.#hasRoom()) return;
-    this.#builtIds.add(id);
-    this.services.push(service);
+    this.#notes.addAll(built.notes);
+    return built;
   }
 
   #hasRoom(): boolean {
@@ -445,6 +470,11 @@ export class ServiceBuilder {
     };
     return Object.entries(values).map(([key, value]) => ({ key, value, source: 'automatic Meta' }));
   }
+}
+
+/** A service without a port counts as TCP. */
+function protocolOf({ candidate }: Origin): string {
+  return candidate?.protocol ?? 'tcp';
 }
 
 /** Formats a binding as `9002` for a wildcard or `10.0.0.2:9002` for a specific address. */
