@@ -3,7 +3,7 @@
  * addresses of all machines with that tag. It is resolved on every attempt, so the server list stays current.
  */
 import type { Logger } from '../interfaces/index.ts';
-import { type AwsPorts, endpointOf } from './aws/api.ts';
+import { type AwsClient, type AwsPorts, endpointOf } from './aws/api.ts';
 import { findCredentials, findRegion, type FoundCredentials } from './aws/credentials.ts';
 import { type AddressType, discoverInstances } from './aws/ec2-discover.ts';
 import { discoverTasks } from './aws/ecs-discover.ts';
@@ -108,7 +108,7 @@ async function askAws(
   const { credentials, source } = givenCredentials(values) ?? (await findCredentials(ports, region, signal));
   const endpoint = value('endpoint') ?? endpointOf(service, region, ports.variables);
   ports.logger.debug('Asking for addresses', { service, region, endpoint, tag: `${tagKey}=${tagValue}`, source });
-  const client = { ports, service, region, endpoint, credentials, signal } as const;
+  const client: AwsClient = { ports, service, region, endpoint, credentials, signal };
   const addresses =
     service === 'ec2'
       ? await discoverInstances(client, { tagKey, tagValue }, addressType(value('addr_type'), ports.logger))

@@ -22,6 +22,7 @@ import {
   type Pair,
   prefixOf,
   publishedTwice,
+  type Wanted,
 } from './service-diff.ts';
 
 export interface Difference extends Finding {
@@ -125,8 +126,6 @@ export function byCause(differences: readonly Difference[]): readonly Cause[] {
   }
   return [...causes.values()];
 }
-
-type Wanted = Omit<Pair, 'held'>;
 
 /**
  * Returns every service that would be registered. If several containers request the same ID, both registrators pick an

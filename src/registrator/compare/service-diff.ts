@@ -26,10 +26,14 @@ export interface Finding {
   readonly set: readonly Setting[];
 }
 
-/** A desired service and its registered counterpart. */
-export interface Pair {
+/** A desired service and its container. */
+export interface Wanted {
   readonly surveyed: Surveyed;
   readonly service: DesiredService;
+}
+
+/** A desired service and its registered counterpart. */
+export interface Pair extends Wanted {
   readonly held: HeldService;
 }
 

@@ -120,7 +120,7 @@ export class BackendWriter {
           if (conflictOf(degraded, holders, writing) !== undefined) throw error;
           await this.#register(writing, degraded, holders.service);
         }
-        ({ fed } = degraded);
+        fed = degraded.fed;
       }
     }
     for (const check of fed) await this.#feed(writing.container, service.id, check);
