@@ -1,12 +1,12 @@
 import { type Clock, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
 /**
- * The agent's cache. Most entries keep themselves fresh: after the first fetch a blocking query stays open for as long
- * as somebody reads the entry, so a read costs no call to a server and is as new as the last write. Two kinds of reads
- * cannot block on a server; of them the last answer is kept, and the reader says how old it may be. Readers that come
- * while an entry is fetched share that fetch.
+ * The agent's cache of RPC results. Most entries refresh in the background: after the first fetch, a blocking query
+ * stays open as long as the entry is in use, so a read needs no RPC and reflects the latest write. Two methods do not
+ * support blocking queries. Their last result is stored, and the caller sets its maximum age. Concurrent readers of an
+ * entry share one fetch.
  *
- * With ACLs, an entry is valid only for the rights that it was fetched with. Every read resolves its token, and a blocking
- * read does so again after the wait.
+ * With ACLs, an entry is valid only for the permissions that it was fetched with. Every read resolves its token, and a
+ * blocking read does so again after the wait.
  */
 import {
   type CacheControl,
@@ -23,7 +23,7 @@ import {
 import { type Authorizer, callPermissions } from '../server/index.ts';
 import { isBlocked } from './security/acl.ts';
 
-/** How an entry is kept: fresh by itself, or as it was fetched. */
+/** Whether an entry refreshes in the background or keeps the value that was last fetched. */
 type Kind = 'refreshed' | 'kept';
 
 const kinds: Readonly<Record<CachedCall, Kind>> = {
@@ -38,56 +38,58 @@ const kinds: Readonly<Record<CachedCall, Kind>> = {
   'PreparedQuery.Execute': 'kept',
 };
 
-/** Entries; at more, the one not read for the longest time goes. One that refreshes holds a blocking query open. */
+/**
+ * The maximum number of entries; the least recently read one is evicted. Each refreshing entry holds a blocking query.
+ */
 export const cacheEntriesMax = 10_000;
 /** Requests with a longer key are not cached, so that the number of entries also bounds their size (characters). */
 const keyLengthMax = 2048;
-/** An entry that nobody has read for so long is dropped (ms). */
+/** An entry is evicted if it has not been read for this long, in ms. */
 export const cacheUnusedMs = 72 * 3_600_000;
-/** How often unused entries are looked for (ms). */
+/** The interval of the scan for unused entries, in ms. */
 const sweepMs = 3_600_000;
-/** Longest wait of one refreshing query (ns): the longest the servers allow. */
+/** The wait time of a refresh query, in ns. It is the maximum that servers allow. */
 const refreshWaitNs = 600e9;
-/** Pause after a failed refresh (ms), doubled by each further failure up to the longest. */
+/** The backoff after a failed refresh, in ms. It doubles with each failure, up to the maximum. */
 const retryMs = 1_000;
 const retryMsMax = 60_000;
-/** A server that answers a blocking query without anything new is not asked again at once (ms). */
+/** The delay before the next refresh if a blocking query returned no change, in ms. */
 const idlePauseMs = 1_000;
 const nsPerMs = 1e6;
 
 /** Set by `cache` in the configuration; a reload may change it. */
 export interface AgentCacheLimits {
-  /** Fetches of one entry a second; Infinity = no limit. */
+  /** The maximum fetches per second of one entry, or Infinity for no limit. */
   readonly entryFetchRate: number;
   readonly entryFetchMaxBurst: number;
 }
 
 export interface AgentCacheOptions {
   readonly caller: NamedCaller;
-  /** The current rights of a token, which are null while the servers have ACLs off. Omitted without ACLs. */
+  /** Returns a token's current permissions, or null while the servers have ACLs disabled. Omitted without ACLs. */
   readonly resolveToken?: (secret: string) => Promise<Authorizer | null>;
   readonly clock: Clock;
   readonly random: Random;
   readonly metrics: Metrics;
   readonly limits: () => AgentCacheLimits;
-  /** Wait of a reader who gives an index and no wait, and the longest wait (ms). */
+  /** The default and the maximum wait time of a blocking read, in ms. */
   readonly defaultQueryTimeMs: number;
   readonly maxQueryTimeMs: number;
 }
 
-/** Any reply of a cached call; which one it is, the entry's method says. */
+/** The reply of any cached call. The entry's method determines the actual type. */
 type Reply = CallReply<CachedCall>;
 
 /** What a token resolves to. `unresolved` is a token that this datacenter rejects, such as a deleted one. */
 type Rights = Authorizer | null | 'unresolved';
 
-/** Ends the readers of an entry whose token has other rights now. */
+/** Aborts the readers of an entry when the permissions of its token have changed. */
 class RightsChanged extends Error {}
 
 interface Entry {
   readonly key: string;
   readonly kind: Kind;
-  /** The token whose rights are checked; null for an entry that needs no check. */
+  /** The token whose permissions are checked, or null if the entry needs no check. */
   readonly token: string | null;
   rights: Authorizer | null;
   readonly fetch: (options: QueryOptions, signal: AbortSignal) => Promise<Reply>;
@@ -95,18 +97,18 @@ interface Entry {
   readonly dropped: AbortController;
   readonly waiters: Set<() => void>;
   value: { readonly reply: Reply; readonly index: number; readonly fetchedMs: number } | null;
-  /** The fetch that is under way. */
+  /** The fetch in flight. */
   fetching: Promise<void> | null;
-  /** Since when the value is not known to be fresh; null while the refreshing query is open. */
+  /** The time since which the value may be stale, or null while the refresh query is open. */
   lostContactMs: number | null;
   lastReadMs: number;
-  /** When the bucket of this entry's fetches is full again. */
+  /** The time at which the entry's token bucket is full again. */
   bucketFullMs: number;
 }
 
 export class AgentCache implements CachedCaller {
   readonly #options: AgentCacheOptions;
-  /** By key, the entry read last at the end. */
+  /** The entries by key, with the most recently read one last. */
   readonly #entries = new Map<string, Entry>();
   #sweep: Timer | null = null;
   #stopped = false;
@@ -115,7 +117,6 @@ export class AgentCache implements CachedCaller {
     this.#options = options;
   }
 
-  /** Entries held at present. */
   get size(): number {
     return this.#entries.size;
   }
@@ -135,13 +136,13 @@ export class AgentCache implements CachedCaller {
       ? await this.#readAuthorized(key, method, request, control, signal)
       : await this.#readEntry(this.#entryOf(key, method, request, null), request, control, signal);
     this.#options.metrics.count(['cache', method, answer.hit ? 'hit' : 'miss']);
-    // The key holds the method, so the entry's replies are of its kind.
+    // The key contains the method, so the entry's reply has the matching type.
     return { ...answer, reply: answer.reply };
   }
 
   /**
-   * The cache in the place of a caller: what it knows comes through it, everything else passes.
-   * @param maxAgeMs of answers that do not refresh themselves; 0 = any age.
+   * Returns a caller that serves cacheable methods from the cache and forwards all others.
+   * @param maxAgeMs the maximum age of entries that do not refresh in the background, or 0 for no limit.
    */
   asCaller(maxAgeMs: () => number): NamedCaller {
     return {
@@ -163,14 +164,14 @@ export class AgentCache implements CachedCaller {
     };
   }
 
-  /** Ends every open query; readers that wait fail. */
+  /** Aborts all open queries and rejects the waiting readers. */
   stop(): void {
     this.#stopped = true;
     this.#sweep?.cancel();
     for (const entry of this.#entries.values()) this.#drop(entry, stopped());
   }
 
-  /** Where the entry cannot be used, the servers answer: they also know tokens that are local to another datacenter. */
+  /** Falls back to the servers if the entry is unusable. They can also resolve tokens local to another datacenter. */
   async #readAuthorized<M extends CachedCall>(
     key: string,
     method: M,
@@ -201,7 +202,9 @@ export class AgentCache implements CachedCaller {
     return this.#options.resolveToken !== undefined && callPermissions[method].kind !== 'public';
   }
 
-  /** Resolves the token and drops its entry if the rights have changed. Equal rights resolve to the same object. */
+  /**
+   * Resolves the token and evicts its entry if the permissions changed. Equal permissions resolve to the same object.
+   */
   async #revalidate(key: string, token: string): Promise<Rights> {
     const rights = (await this.#options.resolveToken?.(token).catch((): Rights => 'unresolved')) ?? null;
     if (this.#stopped) throw stopped();
@@ -307,7 +310,7 @@ export class AgentCache implements CachedCaller {
     return { reply: entry.value!.reply, hit: false, ageMs: 0 };
   }
 
-  /** Waits until the entry's index exceeds `index` or the time is over. @throws when the entry is dropped meanwhile. */
+  /** Waits until the entry's index exceeds `index` or the wait times out. @throws if the entry is evicted meanwhile. */
   async #waitBeyond(
     entry: Entry,
     index: number,
@@ -336,7 +339,7 @@ export class AgentCache implements CachedCaller {
     });
   }
 
-  /** Fetches, or joins the fetch under way; the first value of an entry that refreshes starts its refreshing. */
+  /** Starts a fetch or joins the one in flight. The first value of a refreshing entry starts its refresh loop. */
   #fetch(entry: Entry, options: QueryOptions): Promise<void> {
     entry.fetching ??= this.#fetchOnce(entry, options).finally(() => {
       entry.fetching = null;
@@ -358,7 +361,7 @@ export class AgentCache implements CachedCaller {
     wake(entry);
   }
 
-  /** Keeps the entry fresh until it is dropped. Never rejects. */
+  /** Refreshes the entry until it is evicted. Never rejects. */
   async #refresh(entry: Entry, options: QueryOptions): Promise<void> {
     const { clock, random } = this.#options;
     const { signal } = entry.dropped;
@@ -376,7 +379,7 @@ export class AgentCache implements CachedCaller {
         if (entry.value!.index <= MinQueryIndex) pauseMs = idlePauseMs;
       } catch (error) {
         if (signal.aborted) return;
-        // A token that the servers refuse must not read the old value either.
+        // A token that the servers reject must not read the old value either.
         if (isBlocked(error as Error)) return this.#drop(entry, error as Error);
         entry.lostContactMs ??= clock.monotonicMs();
         pauseMs = Math.min(retryMsMax, retryMs * 2 ** failures++) * (0.5 + random.next() / 2);
@@ -385,7 +388,7 @@ export class AgentCache implements CachedCaller {
     }
   }
 
-  /** A bucket of so many fetches, filled at so many a second. @throws when the entry is dropped meanwhile. */
+  /** Limits the entry's fetch rate with a token bucket. @throws if the entry is evicted meanwhile. */
   async #waitForTurn(entry: Entry): Promise<void> {
     const { clock, limits } = this.#options;
     const { entryFetchRate, entryFetchMaxBurst } = limits();
@@ -398,7 +401,7 @@ export class AgentCache implements CachedCaller {
   }
 }
 
-/** `down_policy = "allow"` grants these rights during an outage, which must not empty the cache. */
+/** `down_policy = "allow"` grants these permissions during an outage, which must not empty the cache. */
 function isUnrestricted(rights: Authorizer | null): boolean {
   return (
     rights === null ||
@@ -415,8 +418,8 @@ function isCached(method: CallName): method is CachedCall {
 }
 
 /**
- * What tells entries apart: everything that changes the answer. How fresh and how long to wait does not, nor who asks
- * for a prepared query.
+ * Builds the cache key from every field that affects the result. The consistency mode, the wait options and the agent
+ * that executes a prepared query are excluded.
  */
 function keyOf(method: CachedCall, request: CallRequest<CachedCall>): string {
   const left = new Set(['MinQueryIndex', 'MaxQueryTime', 'AllowStale', 'RequireConsistent', 'Agent']);

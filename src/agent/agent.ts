@@ -1,6 +1,6 @@
 /**
- * The agent as the front doors see it: answers about itself, and takes requests for the registry. Nothing in here waits
- * for a server.
+ * Implements the agent endpoints of the HTTP API. It reports the agent's own state and passes registrations to the
+ * registry, and it works without a server.
  */
 import os from 'node:os';
 import {
@@ -35,19 +35,19 @@ export interface AgentFacts {
   readonly datacenter: string;
   readonly isServer: boolean;
   readonly revision: string;
-  /** Whether there is a port for proxies. */
+  /** Whether a gRPC port for proxies is configured. */
   readonly grpcEnabled: boolean;
 }
 
 export interface AgentHooks {
-  /** Without it ACLs are off. */
+  /** Omitted if ACLs are disabled. */
   readonly acl?: AgentAcl;
   readonly registrator: RegistratorDoor;
   readonly timeline: TimelineDoor;
-  /** The work of describing the configuration in force. */
+  /** Builds the `DebugConfig` of the current configuration in time slices. */
   readonly debuggingConfig: () => Generator<void, Readonly<Record<string, unknown>>>;
   readonly nodeMeta: () => Readonly<Record<string, string>>;
-  /** Figures of what stands behind this agent's calls, for `info`: sections `consul` and, of a server, `raft`. */
+  /** Returns the `consul` section of `info`, and on a server also the `raft` section. */
   readonly clusterStats: () => AgentSelf['Stats'];
   readonly metrics: () => MetricsSnapshot;
   readonly onMetrics: AgentDoor['onMetrics'];
@@ -57,7 +57,7 @@ export interface AgentHooks {
     onLine: (line: string) => void,
   ) => () => void;
   readonly reload: () => Promise<void>;
-  /** Resolves when the others know; the process ends afterwards. */
+  /** Resolves when the leave has been announced to the cluster. The process exits afterwards. */
   readonly leave: () => Promise<void>;
 }
 
@@ -134,7 +134,7 @@ export class Agent implements AgentDoor {
       Member: this.#membership.self,
       Stats: yield* this.#counting(),
       Meta: this.#hooks.nodeMeta(),
-      // There is a port for them, but no version of a proxy that this agent configures.
+      // The gRPC port is configured, but this agent cannot configure any proxy version.
       ...(this.#facts.grpcEnabled ? { xDS: { SupportedProxies: {} } } : {}),
     };
   }
@@ -160,7 +160,7 @@ export class Agent implements AgentDoor {
       runtime: {
         arch: process.arch === 'x64' ? 'amd64' : process.arch,
         cpu_count: String(os.cpus().length),
-        // Go's word for what runs at a time; here the event loop's open handles and requests.
+        // The closest equivalent of goroutines is the number of the event loop's open handles and requests.
         goroutines: String(process.getActiveResourcesInfo().length),
         max_procs: String(os.availableParallelism()),
         os: process.platform,

@@ -1,4 +1,4 @@
-/** From the agent's configuration to each part's own options: no decision, only names. */
+/** Maps the agent's configuration to the options of each component. */
 import type { Config } from '../config/index.ts';
 import type { DnsAddress, DnsOptions } from '../dns/index.ts';
 import type { HttpListener, HttpOptions } from '../http/index.ts';
@@ -8,7 +8,7 @@ import { type HostAddress, type RegistratorOptions, registratorOptions, splitSel
 import type { LocalStateOptions } from './local/local-state.ts';
 import { readTlsFiles } from './security/tls-files.ts';
 
-/** Where a default service name is looked for when orchestrators shall name it. */
+/** The sources of a default service name if `nameFrom` is `orchestrator`. */
 const orchestrators = ['compose', 'swarm', 'ecs', 'image'] as const;
 
 export function dnsOptions(config: Config): DnsOptions {
@@ -42,8 +42,8 @@ export function dnsAddresses(config: Config): readonly DnsAddress[] {
 }
 
 /**
- * @param uiDirectory where the files of our own interface are
- * @throws ConfigError for certificates that cannot be used.
+ * @param uiDirectory the directory of the built-in web UI.
+ * @throws ConfigError if the certificates are unusable.
  */
 export function httpOptions(config: Config, uiDirectory: string): HttpOptions {
   const { tls, ui } = config;
@@ -150,14 +150,14 @@ export function registratorOptionsOf(
   });
 }
 
-/** Consul's level names, in any case, as ours. */
+/** Converts a Consul log level name, ignoring case. */
 export function logLevelOf(name: string): LogLevel {
   const lower = name.toLowerCase();
   if (lower === 'err') return 'error';
   return lower as LogLevel;
 }
 
-/** The configuration of the start, with what a reload takes from the next one. */
+/** Returns the start-up configuration with the reloadable settings taken from `next`. */
 export function inForce(first: Config, next: Config): Config {
   const { httpMaxConnsPerClient, kvMaxValueBytes, txnMaxBytes } = next.limits;
   return {
@@ -185,7 +185,7 @@ export function localStateOptions(config: Config): LocalStateOptions {
   return { checkUpdateIntervalMs: config.checkUpdateIntervalMs, discardCheckOutput: config.discardCheckOutput };
 }
 
-/** A server of a secondary datacenter: it may be sent all tokens of the primary at any time. */
+/** Whether this is a server of a secondary datacenter, which can receive all tokens of the primary at any time. */
 export function copiesPrimary(config: Config): boolean {
   return config.server.enabled && config.primaryDatacenter !== config.datacenter;
 }

@@ -1,6 +1,6 @@
 /**
- * Everything is put together here, and only here: this file knows the real ports, which part holds which, and the
- * order in which they start and stop. It decides nothing else.
+ * The agent's composition root. It loads the configuration, creates the components with their real platform
+ * dependencies, connects them and passes them to the lifecycle.
  */
 import { hostname } from 'node:os';
 import { join } from 'node:path';
@@ -94,7 +94,7 @@ import { resolveNodeId } from './startup/node-id.ts';
 import { PoolReach } from './startup/reachability-warning.ts';
 import { watchEndpoint, Watches } from './watches.ts';
 
-/** What the agent needs of the process it runs in. */
+/** The process streams and environment that the agent uses. */
 export interface AgentIo {
   readonly stdout: { write(data: string): unknown };
   readonly stderr: { write(data: string): unknown };
@@ -105,13 +105,13 @@ export interface AgentIo {
 type OnStarted = (role: { readonly copiesPrimary: boolean }) => void;
 
 /**
- * Runs the agent until it ends.
- * @param argv the words after `agent`.
- * @param onStarted called once it works for its host.
+ * Runs the agent until it exits.
+ * @param argv the arguments after `agent`.
+ * @param onStarted is called when the agent has started.
  * @returns the exit code.
  */
 export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?: OnStarted): Promise<number> {
-  // Without the places of all settings, which take more memory than the settings.
+  // The source locations of the settings are dropped, because they take more memory than the settings.
   let loaded: Pick<LoadedConfig, 'config' | 'warnings'>;
   const parsed = parseFlags(agentFlags, argv);
   if (parsed.args.length > 0) {
@@ -126,7 +126,7 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     io.stderr.write(`==> ${error.message}\n`);
-    // For a person; scripts get the text that they know.
+    // The hint appears only on a terminal, so that scripts get Consul's exact message.
     if (io.isTTY && error.message === 'data_dir cannot be empty') {
       io.stderr.write('    To try it out: -dev. To keep data: -data-dir=FOLDER\n');
     }
@@ -138,7 +138,7 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
     const lock = loaded.config.dataDir === null ? undefined : await lockDataDirectory(loaded.config.dataDir);
     if (lock?.warning !== undefined) loaded = { ...loaded, warnings: [...loaded.warnings, lock.warning] };
     const code = await new RunningAgent(loaded, read, io, onStarted).run();
-    // After an exception, parts can still be writing, so the lock is kept until the process exits.
+    // After an exception, components can still be writing, so the lock is kept until the process exits.
     lock?.release();
     return code;
   } catch (error) {
@@ -156,7 +156,7 @@ function readAtStart(...sources: Parameters<typeof readConfig>): Pick<LoadedConf
   return { config: loaded.config, warnings: loaded.warnings };
 }
 
-/** One agent from start to end. */
+/** One run of the agent, from start to exit. */
 class RunningAgent {
   readonly #io: AgentIo;
   readonly #onStarted: OnStarted | undefined;
@@ -232,7 +232,7 @@ class RunningAgent {
     }
   }
 
-  /** Makes every part and tells each of those it needs; nothing runs yet. */
+  /** Creates and connects all components without starting them. */
   async #assemble(): Promise<Parts & { readonly nodeId: string }> {
     const config = this.#settings.config;
     const clock = this.#clock;
@@ -313,7 +313,7 @@ class RunningAgent {
           logger,
         })
       : undefined;
-    /** Filled in when the side, which needs it, has been made. */
+    /** The membership is created after the role, which needs a reference to it. */
     const made: { membership?: Membership } = {};
     const side: ClusterSide = config.server.enabled
       ? await openServerSide({
@@ -538,7 +538,7 @@ class RunningAgent {
         reload: () => this.#lifecycle.reload(parts),
         leave: async () => {
           signals.leave();
-          // The answer says that the others know; its listener waits for it before it closes.
+          // The response confirms that the leave was announced. The listener sends it before it closes.
           await this.#lifecycle.saidGoodbye();
         },
       },
@@ -617,7 +617,7 @@ class RunningAgent {
     return parts;
   }
 
-  /** `retry_join` of both pools, not started yet. */
+  /** Creates the `retry_join` loops of both pools without starting them. */
   #retryJoins(membership: Membership, discover: (entry: string) => Promise<readonly string[]>): readonly RetryJoin[] {
     const retryJoin = (cluster: 'LAN' | 'WAN', entries: readonly string[], intervalMs: number, retriesMax: number) =>
       new RetryJoin({
@@ -709,13 +709,13 @@ class RunningAgent {
   }
 }
 
-/** The agent's own CA and certificate, for checks of services that ask for one. */
+/** Returns the agent's CA and certificate, for checks of services that require a client certificate. */
 function checkTls(config: Config): CheckTls {
   const { ca, cert, key } = readTlsFiles(config);
   return { ...(ca.length === 0 ? {} : { ca: [...ca] }), ...(cert === '' ? {} : { cert, key }) };
 }
 
-/** `lan` and `wan` with their families, over what the configuration names. */
+/** Returns the configured tagged addresses, overridden by `lan`, `wan` and their IPv4 and IPv6 variants. */
 function taggedAddresses(config: Config, address: string): Readonly<Record<string, string>> {
   const { tagged, advertiseIpv4, advertiseIpv6, advertiseWan, advertiseWanIpv4 } = config.addresses;
   const wan = advertiseWan ?? address;

@@ -1,11 +1,11 @@
 /**
- * The last words of a process that a defect ends. It does end: nobody knows what is whole after an error that nobody
- * expected, and start-up is recovery. But the log says so, where operators look.
+ * Logs uncaught exceptions, so that operators find the cause of a crash in the log. The process still exits, because
+ * its state is unknown after an unexpected error and start-up performs the recovery.
  */
 import type { EventEmitter } from 'node:events';
 import type { Logger } from '../interfaces/index.ts';
 
-/** Logs what ends the process, and changes nothing else; @returns how to let go. */
+/** Logs fatal errors without handling them. @returns a function that removes the listener. */
 export function logCrashes(source: Pick<EventEmitter, 'on' | 'off'>, logger: Logger): () => void {
   const log = (error: unknown, origin: string): void => {
     logger.error('the agent ends: an error that it does not know how to handle. Restart it, and report this line', {
@@ -14,7 +14,7 @@ export function logCrashes(source: Pick<EventEmitter, 'on' | 'off'>, logger: Log
       ...(error instanceof Error ? { stack: error.stack } : {}),
     });
   };
-  // The monitor leaves exit code and stack trace on stderr as they are; unhandled rejections come here too.
+  // The monitor event does not change the exit code or the stack trace on stderr. It also covers unhandled rejections.
   source.on('uncaughtExceptionMonitor', log);
   return () => {
     source.off('uncaughtExceptionMonitor', log);

@@ -1,14 +1,14 @@
-/** The configuration in force, with the certificates that were read with it; a reload replaces both. */
+/** Holds the current configuration and the certificates that were read with it. A reload replaces both. */
 import { type Config, ConfigError, type LoadedConfig, logLevelProblem, withPlace } from '../config/index.ts';
 import { type Clock, inTurns } from '../interfaces/index.ts';
 import { readTlsFiles, type TlsFiles } from './security/tls-files.ts';
 
-/** What a reload has read and not taken yet. */
+/** A configuration that a reload has read but not yet applied. */
 export interface NextSettings extends LoadedConfig {
   readonly tlsFiles: TlsFiles;
 }
 
-/** The logger's rule. @throws ConfigError */
+/** Validates the log level. @throws ConfigError */
 export function requireLogLevel({ config, placeOf }: LoadedConfig): void {
   const problem = logLevelProblem(config.log.level);
   if (problem !== null) throw withPlace(new ConfigError(problem, 'log_level'), placeOf);
@@ -16,14 +16,14 @@ export function requireLogLevel({ config, placeOf }: LoadedConfig): void {
 
 export class Settings {
   readonly #read: () => Iterator<void, LoadedConfig>;
-  /** Ends with the last reading: who asks for another meanwhile shall have the last word. */
+  /** Resolves when the latest read has finished. Reads are serialized, so that the last request wins. */
   #reading: Promise<void> = Promise.resolve();
   #config: Config;
   #tlsFiles: TlsFiles;
 
   /**
-   * @param read the work of reading all sources anew
-   * @throws ConfigError for certificates that cannot be used
+   * @param read reads all configuration sources again, in time slices.
+   * @throws ConfigError if the certificates are unusable.
    */
   constructor(first: Config, read: () => Iterator<void, LoadedConfig>) {
     this.#read = read;
@@ -39,10 +39,10 @@ export class Settings {
     return this.#tlsFiles;
   }
 
-  /** Reads and checks what may come into force, in turns with everything else. @throws ConfigError */
+  /** Reads and validates the next configuration in time slices. @throws ConfigError */
   async readNext(clock: Clock): Promise<NextSettings> {
     const reading = this.#reading.then(() => inTurns(clock, this.#read()));
-    // Not what was read: where thousands of settings stand would be kept with it.
+    // The promise must not retain the result, which contains the source locations of thousands of settings.
     const end = (): void => undefined;
     this.#reading = reading.then(end, end);
     const loaded = await reading;

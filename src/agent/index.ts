@@ -1,3 +1,3 @@
-/** Door of the agent: run it, or ask whether it would start. */
+/** The entry point of the agent module, which runs an agent or validates its configuration. */
 export { type AgentIo, runAgent } from './composition-root.ts';
 export { requireStartable } from './startup/preflight.ts';

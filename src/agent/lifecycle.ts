@@ -1,4 +1,7 @@
-/** Start, reload, leave and stop of the parts, in order. It is made before them, because they must be able to end it. */
+/**
+ * Starts, reloads and stops the agent's components in order. It is created first, because components can request an
+ * exit.
+ */
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Config } from '../config/index.ts';
@@ -29,10 +32,10 @@ import type { PoolReach } from './startup/reachability-warning.ts';
 import { whereToLook } from './startup/usage-hint.ts';
 import type { Watches } from './watches.ts';
 
-/** Longest wait for the first look at all containers before the log says where to look, ms. */
+/** The maximum wait for the first container scan before the usage hint is printed, in ms. */
 const firstLookLimitMs = 3000;
 
-/** What runs, by name: who starts and stops it needs to know it. */
+/** The components that the lifecycle starts and stops. */
 export interface Parts {
   readonly addresses: Addresses;
   readonly poolReach: PoolReach;
@@ -53,7 +56,7 @@ export interface Parts {
   readonly dns: ReturnType<typeof createDnsServer>;
   readonly signals: SignalHandler;
   readonly joins: readonly RetryJoin[];
-  /** Tells the supervisor that the agent works for its host. */
+  /** Notifies the supervisor that the agent is ready. */
   ready(): Promise<void>;
 }
 
@@ -66,14 +69,14 @@ export class Lifecycle {
   readonly #say: (line: string) => void;
   readonly #exited: Promise<number>;
   #resolveExit: (code: number) => void = () => undefined;
-  /** What has not been started by now never is. */
+  /** Once this is set, no further component is started. */
   #ending = false;
-  /** Whether others know us. */
+  /** Whether gossip has started. */
   #isMember = false;
   #goodbye: Promise<void> | undefined;
-  /** Written by this agent. */
+  /** The PID file, if this agent has written one. */
   #pidFile: string | undefined;
-  /** Where HTTP is served, in the order of {@link httpListeners}. */
+  /** The bound HTTP addresses, in the order of {@link httpListeners}. */
   #httpAddresses: readonly string[] = [];
 
   constructor(dependencies: {
@@ -81,9 +84,9 @@ export class Lifecycle {
     readonly logger: Logger;
     readonly clock: Clock;
     readonly setLogLevel: (level: LogLevel) => void;
-    /** @throws ConfigError for certificates that cannot be used. */
+    /** @throws ConfigError if the certificates are unusable. */
     readonly httpOptions: (config: Config) => HttpOptions;
-    /** A line for who started the agent by hand, between those of the log. */
+    /** Prints a status line for interactive users between the log lines. */
     readonly say: (line: string) => void;
   }) {
     this.#settings = dependencies.settings;
@@ -95,21 +98,21 @@ export class Lifecycle {
     this.#exited = new Promise((resolve) => (this.#resolveExit = resolve));
   }
 
-  /** Lets {@link run} stop everything and return. */
+  /** Makes {@link run} stop all components and return. */
   exit(code: number): void {
     this.#ending = true;
     this.#resolveExit(code);
   }
 
-  /** Resolves when the others know that we leave; at once when nobody leaves. */
+  /** Resolves when the leave has been announced, or at once if no leave is in progress. */
   async saidGoodbye(): Promise<void> {
     await this.#goodbye;
   }
 
-  /** Starts everything, waits for the end and stops it. @returns the exit code */
+  /** Starts all components, waits for an exit request and stops them. @returns the exit code */
   async run(parts: Parts): Promise<number> {
     try {
-      // Servers that do not answer keep a step waiting; a signal does not wait for it.
+      // Unreachable servers can block a start-up step, and a signal must not wait for it.
       await Promise.race([this.#start(parts), this.#exited]);
     } catch (error) {
       if (!this.#ending) {
@@ -125,7 +128,7 @@ export class Lifecycle {
       this.#say('==> Portolan agent running!');
       void this.#sayWhereToLook(parts.registrators);
       for (const join of parts.joins) join.start();
-      // The agent works for its own host from here on, whoever it may still have to find: a boot must not wait for that.
+      // The agent can serve its own host before it has joined a cluster, so a system boot must not wait for the join.
       await parts.ready();
     }
 
@@ -135,7 +138,7 @@ export class Lifecycle {
     return code;
   }
 
-  /** An engine that was too loaded to tell the host's address at the start gets its time first. */
+  /** First waits for the host address if the engine was too busy to report it at start-up. */
   async #registerContainers({ addresses, poolReach, membership, registrators }: Parts): Promise<void> {
     const onChange = (): void => {
       for (const registrator of registrators) registrator.reconcile();
@@ -148,7 +151,7 @@ export class Lifecycle {
     for (const registrator of registrators) registrator.start();
   }
 
-  /** Last of what a start says, after the lines of the containers that run already. */
+  /** Prints the usage hint as the last start-up line, after the lines about the containers that are already running. */
   async #sayWhereToLook(registrators: readonly Registrator[]): Promise<void> {
     const limit = new AbortController();
     const timer = this.#clock.after(firstLookLimitMs, () => limit.abort());
@@ -158,7 +161,7 @@ export class Lifecycle {
     if (!this.#ending && line !== undefined) this.#say(line);
   }
 
-  /** One part after the other: each finds what it needs at work. */
+  /** Starts the components sequentially, so that the dependencies of each are already running. */
   async #start(parts: Parts): Promise<void> {
     const { tokens, side, membership, registry, sync, coordinateReports, dns, http } = parts;
     const config = this.#settings.config;
@@ -206,7 +209,7 @@ export class Lifecycle {
     }
   }
 
-  /** What acts by itself comes to rest, and others hear that we go. */
+  /** Stops the background tasks and, in `leave` mode, leaves the cluster. */
   async #sayGoodbye(parts: Parts, mode: 'leave' | 'stop'): Promise<void> {
     const { addresses, watches, remoteExec, registrators, sync, coordinateReports, joins, side, membership } = parts;
     const services =
@@ -224,13 +227,13 @@ export class Lifecycle {
     await side.finishLeave();
   }
 
-  /** Says goodbye if asked to, then ends the parts; the process may go on for a moment. */
+  /** Leaves the cluster if requested, then stops the components. The process may keep running briefly. */
   async shutDown(parts: Parts, mode: 'leave' | 'stop'): Promise<void> {
     const { registry, dns, http, membership, cache, side, telemetry } = parts;
     this.#ending = true;
     this.#logger.info('Requesting shutdown');
     await (this.#goodbye ??= this.#sayGoodbye(parts, mode));
-    // Together: each has a limit of its own, and a supervisor does not wait for their sum.
+    // These stop concurrently, because each has its own timeout and a supervisor would not wait for their sum.
     await Promise.all([registry.stop(), dns.stop(), http.stop(), membership.shutdown()]);
     cache.stop();
     await side.stop();
@@ -239,7 +242,7 @@ export class Lifecycle {
     if (this.#pidFile !== undefined) await rm(this.#pidFile, { force: true });
   }
 
-  /** Takes what may change in the configuration. @throws ConfigError before anything is touched */
+  /** Applies the reloadable settings. @throws ConfigError before anything has been changed. */
   async reload({ registry, state, tokens, dns, http, watches, sync, validity }: Parts): Promise<void> {
     const read = await this.#settings.readNext(this.#clock);
     const { config: next, warnings } = read;
@@ -263,7 +266,7 @@ export class Lifecycle {
     this.#logger.info('Configuration reloaded');
   }
 
-  /** `-join` and `-join-wan`: one attempt, without which there is no agent. @throws Error when it fails. */
+  /** Makes the single attempt of `-join` and `-join-wan`. @throws Error if it fails, which aborts the start. */
   async #startJoins(membership: Membership): Promise<void> {
     const { start, startWan } = this.#settings.config.join;
     for (const [addresses, wan] of [
@@ -279,7 +282,7 @@ export class Lifecycle {
   }
 }
 
-/** Resolves when everything that runs has been looked at, or cannot be now. */
+/** Resolves when the first reconciliation has finished, or when the engine or the backend is down. */
 async function hasLooked(registrator: Registrator, signal: AbortSignal): Promise<void> {
   for (;;) {
     const { index } = registrator;

@@ -1,7 +1,7 @@
 /**
- * The node's metadata as the servers should have it: the user's, and what agents add themselves. Since some version
- * after 1.8 that is also their own version, which the web interface shows and the leader writes for nodes it finds. An
- * agent that left it out would take it away again; beside 1.8 servers it is not sent, as agents of that time do not.
+ * Builds the node metadata from the configured entries and those that agents add themselves. Consul versions after 1.8
+ * add `consul-version`, which the web UI shows and the leader writes for the nodes that it discovers. An agent that
+ * omitted the entry would delete it again. With 1.8 servers it is omitted, like 1.8 agents do.
  */
 import { parseConsulServer } from '../gossip/index.ts';
 import type { Member } from '../model/index.ts';
@@ -10,13 +10,13 @@ export class NodeMeta {
   readonly #given: () => Readonly<Record<string, string>>;
   readonly #version: string;
   readonly #onChange: () => void;
-  /** Stays so: while servers are exchanged one by one, the node must not change with each that comes or goes. */
+  /** This is never reset, so that the metadata does not flap during a rolling replacement of the servers. */
   #hasNewerServers = false;
 
   constructor(options: {
-    /** The user's, as configured now. */
+    /** Returns the currently configured metadata. */
     readonly given: () => Readonly<Record<string, string>>;
-    /** The version that gossip announces: the leader writes the same. */
+    /** The version that gossip announces, which is also the one that the leader writes. */
     readonly version: string;
     readonly onChange: () => void;
   }) {
@@ -33,7 +33,7 @@ export class NodeMeta {
     };
   }
 
-  /** Members of the LAN pool have come or changed. */
+  /** Called when LAN members have joined or changed. */
   membersChanged(members: readonly Member[]): void {
     if (this.#hasNewerServers || !members.some(isNewerServer)) return;
     this.#hasNewerServers = true;

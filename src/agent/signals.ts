@@ -1,16 +1,16 @@
 /**
- * What a signal means: SIGHUP reloads; SIGINT and SIGTERM end the agent, with or without a leave; a second one during
- * the leave ends that at once, and one while the agent stops ends the process; SIGPIPE and the user signals are
- * ignored, and never count as that second signal (a defect of Consul we do not copy).
+ * Handles process signals. SIGHUP reloads. SIGINT and SIGTERM stop the agent, with or without a graceful leave. A
+ * second signal aborts the leave, and a signal during shutdown exits the process at once. SIGPIPE and the user signals
+ * are ignored and, unlike in Consul, never count as the second signal.
  */
 import type { Clock, Logger } from '../interfaces/index.ts';
 
-/** Longest leave that a signal may begin (ms). */
+/** The timeout of a leave that a signal started, in ms. */
 const leaveLimitMs = 15_000;
 
 export type EndSignal = 'SIGINT' | 'SIGTERM';
 
-/** How Go, and so Consul's log, names the signals. */
+/** The signal names that Go, and therefore Consul's log, uses. */
 const goNames: Readonly<Record<EndSignal | 'SIGHUP', string>> = {
   SIGINT: 'interrupt',
   SIGTERM: 'terminated',
@@ -18,18 +18,18 @@ const goNames: Readonly<Record<EndSignal | 'SIGHUP', string>> = {
 };
 
 export interface SignalPolicy {
-  /** Whether SIGINT ends without leaving. */
+  /** Whether SIGINT stops the agent without leaving the cluster. */
   readonly skipLeaveOnInterrupt: boolean;
-  /** Whether SIGTERM leaves. */
+  /** Whether SIGTERM makes the agent leave the cluster. */
   readonly leaveOnTerminate: boolean;
 }
 
 export interface SignalActions {
   reload(): Promise<void>;
   leave(): Promise<void>;
-  /** Stops all parts in their order, then ends the process. */
+  /** Stops all components in order, then exits the process. */
   exit(code: number): void;
-  /** Ends the process now. */
+  /** Exits the process immediately. */
   abort(code: number): void;
 }
 
@@ -62,7 +62,7 @@ export class SignalHandler {
     this.#logger.info('Caught', { signal: goNames[signal] });
     if (this.#leaving || this.#exiting) {
       this.#logger.info('Caught second signal, Exiting', { signal: goNames[signal] });
-      // An end that hangs is not waited for once more.
+      // The shutdown may be hung, so the handler does not wait for it again.
       if (this.#exiting) this.#actions.abort(1);
       else this.#exit(1);
       return;
@@ -76,12 +76,12 @@ export class SignalHandler {
     this.#leave(leaveLimitMs);
   }
 
-  /** Whether a leave has begun; then it has stopped the parts of the agent, too. */
+  /** Whether a leave has begun. A leave also stops the agent's components. */
   get left(): boolean {
     return this.#leaving;
   }
 
-  /** Leaves and ends, as somebody asked who waits for it; a second call changes nothing. */
+  /** Leaves the cluster without a timeout and exits, for an API request. A second call has no effect. */
   leave(): void {
     this.#leave(undefined);
   }
@@ -117,7 +117,7 @@ export class SignalHandler {
   }
 }
 
-/** Gives the process's signals to `handler`; @returns how to let go of them. */
+/** Routes the process's signals to `handler`. @returns a function that removes the listeners. */
 export function takeSignals(handler: SignalHandler): () => void {
   const hangup = (): void => handler.hangup();
   const interrupt = (): void => handler.end('SIGINT');

@@ -1,6 +1,6 @@
 /**
- * The `watches` of the configuration: each is asked of this agent's own API, as the reference agent does, so that a
- * handler gets the very JSON it would get from `portolan watch`; on a change a program runs, or a URL is called.
+ * Runs the `watches` of the configuration, which start a program or call a URL on each change. As in Consul, each watch
+ * queries this agent's own HTTP API, so a handler gets the same JSON as from `portolan watch`.
  */
 import {
   AgentClient,
@@ -15,9 +15,9 @@ import type { HttpListener } from '../http/index.ts';
 import type { Clock, Logger, ProcessRunner } from '../interfaces/index.ts';
 import { hostPort } from '../lib/index.ts';
 
-/** Output of a handler that is kept for the log, bytes; as the reference agent. */
+/** The amount of handler output that is logged, in bytes, as in Consul. */
 const outputBytesMax = 4096;
-/** A handler may take its time, and the next change waits for it; one that is still there after a day hangs, ms. */
+/** The next change waits for the handler. A handler that still runs after a day is considered hung, in ms. */
 const scriptTimeoutMs = 24 * 3600 * 1000;
 
 /** How to reach this agent's API. */
@@ -27,9 +27,9 @@ export interface WatchesOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly processRunner: ProcessRunner;
-  /** Where this agent's API is; undefined when it has none. */
+  /** Returns the address of this agent's API, or undefined if it has no listener. */
   readonly endpoint: () => WatchEndpoint | undefined;
-  /** The program that reads the deprecated `handler` texts. */
+  /** The shell that runs the deprecated `handler` command strings. */
   readonly shell: string;
 }
 
@@ -41,7 +41,7 @@ export class Watches {
     this.#options = options;
   }
 
-  /** Ends the watches there are and begins these. */
+  /** Stops the current watches and starts the given ones. */
   replace(definitions: readonly WatchDefinition[]): void {
     this.stop();
     this.#stop = new AbortController();
@@ -64,7 +64,7 @@ export class Watches {
     }
   }
 
-  /** Ends all of them; a handler that runs is killed. */
+  /** Stops all watches and kills their running handlers. */
   stop(): void {
     this.#stop.abort();
   }
@@ -86,7 +86,7 @@ export class Watches {
       plan,
       { stale },
       {
-        // A handler that fails is the operator's to mend; the watch goes on.
+        // A failed handler is logged, and the watch continues.
         onChange: (json, index) =>
           this.#handle(handler, json, index, signal).catch((error: unknown) => {
             if (!signal.aborted) logger.error('Failed to run watch handler', { type, error });
@@ -160,12 +160,12 @@ export class Watches {
   }
 }
 
-/** The first of this agent's listeners, the plain ones before those with TLS. */
+/** Returns the agent's first listener, preferring one without TLS. */
 export function watchEndpoint(listeners: readonly HttpListener[]): WatchEndpoint | undefined {
   const listener = listeners.find(({ tls }) => tls !== true) ?? listeners[0];
   if (listener === undefined) return undefined;
   const scheme = listener.tls === true ? 'https' : 'http';
-  // It asks itself: whose certificate that is needs no proof.
+  // The agent connects to itself, so it does not need to verify the certificate.
   const tls = { ...clientDefaults.tls, verify: false };
   if (listener.kind === 'unix') return { scheme, address: listener.path, unix: true, tls };
   const host = { '0.0.0.0': '127.0.0.1', '::': '::1' }[listener.host] ?? listener.host;

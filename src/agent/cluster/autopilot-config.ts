@@ -1,4 +1,4 @@
-/** Autopilot's settings as the configuration gives them, in the form that is replicated. */
+/** Converts the Autopilot settings of the configuration to the form that is replicated. */
 import type { Config } from '../../config/index.ts';
 import { autopilotDefaults } from '../../model/index.ts';
 

@@ -1,6 +1,6 @@
 /**
- * This agent as a client: it keeps nothing of the cluster's state; every call travels to one of the servers that gossip
- * has named.
+ * The client role of an agent. A client stores no cluster state and sends every RPC to one of the servers that it has
+ * discovered through gossip.
  */
 import type { Config } from '../../config/index.ts';
 import { parseConsulServer } from '../../gossip/index.ts';
@@ -15,7 +15,7 @@ import { createOutgoingRpc } from './outgoing-rpc.ts';
 import type { ClusterSide } from './role.ts';
 
 export interface ClientSideOptions {
-  /** The configuration in force; a reload replaces it. */
+  /** Returns the current configuration, which a reload replaces. */
   readonly config: () => Config;
   readonly clock: Clock;
   readonly random: Random;
@@ -23,11 +23,11 @@ export interface ClientSideOptions {
   readonly metrics: Metrics;
   readonly streams: StreamNetwork;
   readonly tls: TlsClient;
-  /** With `auto_encrypt.tls`. */
+  /** Set if `auto_encrypt.tls` is enabled. */
   readonly autoEncrypt: AutoEncrypt | undefined;
-  /** Members of the LAN pool that are alive. */
+  /** Returns the number of alive members in the LAN pool. */
   readonly memberCount: () => number;
-  /** A server has come, or has come back. */
+  /** Called when a server joins or becomes available again. */
   readonly onServerUp: () => void;
 }
 

@@ -1,15 +1,15 @@
 import type { Clock, Logger, Random, Timer } from '../../interfaces/index.ts';
 /**
- * Tells the servers where this node stands in the network, again and again: the more members, the more seldom, so that
- * all together stay below a fixed rate. A report that fails is only logged; the next one comes anyway. Want of rights
- * is told once: it lasts until somebody gives them.
+ * Periodically sends this node's network coordinate to the servers. The interval grows with the cluster size, so that
+ * the total rate stays below a fixed limit. A failed update is logged and not retried. An ACL denial is logged only
+ * once, because it persists until an operator changes the permissions.
  */
 import type { Coordinate, NamedCaller } from '../../model/index.ts';
 import { isBlocked } from '../security/acl.ts';
 
-/** Shortest time between two reports of a node, ms. */
+/** The minimum interval between two updates of a node, in ms. */
 export const coordinateIntervalMinMs = 15_000;
-/** Reports of all nodes together a second. */
+/** The target number of updates per second from all nodes together. */
 export const coordinateReportsPerSecond = 64;
 
 export class CoordinateReports {
@@ -32,7 +32,7 @@ export class CoordinateReports {
     readonly nodeName: string;
     /** The agent's own token. */
     readonly token: () => string;
-    /** The public ID of a token, for the log. */
+    /** Returns the accessor ID of a token, for the log. */
     readonly accessorOf: (token: string) => Promise<string>;
     readonly coordinate: () => Coordinate;
     readonly memberCount: () => number;
@@ -52,7 +52,7 @@ export class CoordinateReports {
     this.#logger = dependencies.logger;
   }
 
-  /** The first report comes after a whole interval. */
+  /** The first update is sent after a full interval. */
   start(): void {
     const intervalMs = Math.max(coordinateIntervalMinMs, (this.#memberCount() / coordinateReportsPerSecond) * 1000);
     this.#timer = this.#clock.after(intervalMs * (1 + this.#random.next()), () => {

@@ -1,6 +1,6 @@
 /**
- * A gossip pool as this agent is in it: serf with the settings, tags and files that Consul's agents have. The LAN pool
- * holds all agents of a datacenter, the WAN pool the servers of all datacenters.
+ * Creates a Serf instance with the settings, tags and files of a Consul agent. The LAN pool contains all agents of a
+ * datacenter, and the WAN pool contains the servers of all datacenters.
  */
 import type { Config } from '../../config/index.ts';
 import {
@@ -28,7 +28,7 @@ import { openPoolKeyring } from './pool-keyring.ts';
 
 export type PoolKind = 'lan' | 'wan';
 
-/** A dead member's name may be taken from another address after this long, as with every Consul agent, ms. */
+/** After this time, another address may reclaim the name of a dead member, in ms. Consul uses the same value. */
 const deadNodeReclaimMs = 30_000;
 
 export interface GossipPorts {
@@ -38,19 +38,19 @@ export interface GossipPorts {
   readonly metrics: Metrics;
   readonly datagrams: DatagramNetwork;
   readonly streams: StreamNetwork;
-  /** Looks up a host name. */
+  /** Resolves a host name. */
   readonly resolve: (host: string) => Promise<readonly string[]>;
-  /** The data directory; undefined keeps nothing. */
+  /** The data directory. If undefined, nothing is persisted. */
   readonly files: FileStore | undefined;
-  /** Opens a journal in the data directory; undefined keeps nothing. */
+  /** Opens an append-only file in the data directory. If undefined, nothing is persisted. */
   readonly openJournal: ((path: string) => AppendFile) | undefined;
 }
 
 export interface PoolIdentity {
-  /** In the LAN the node's name, in the WAN with the datacenter behind it. */
+  /** The node name. In the WAN pool it has the datacenter as a suffix. */
   readonly name: string;
   readonly tags: Tags;
-  /** Address that others are told. */
+  /** The address that is advertised to other members. */
   readonly advertise: string;
 }
 
@@ -60,8 +60,8 @@ export interface PoolHooks {
 }
 
 /**
- * Makes a pool's member; nothing is bound before its `start`.
- * @throws Error when the keyring file cannot be read or holds no keys.
+ * Creates this agent's member of a pool. No port is bound before its `start` is called.
+ * @throws Error if the keyring file is unreadable or contains no keys.
  */
 export async function createGossipPool(
   kind: PoolKind,

@@ -1,6 +1,6 @@
 /**
- * This agent among the others: its pools, what it says of itself in them, and what members and operators can ask of
- * it. What changes is told to the hooks; they decide what it means for the catalog or for the way to the servers.
+ * Manages the agent's LAN and WAN gossip pools: its tags, joining, leaving, events and keyring operations. Membership
+ * changes are passed to the hooks, which update the catalog or the RPC routing.
  */
 import type { Config } from '../../config/index.ts';
 import {
@@ -34,15 +34,18 @@ import {
 import type { KeyringOperation } from '../../server/index.ts';
 import { createGossipPool, type GossipPorts, type PoolHooks, type PoolKind } from './gossip-pool.ts';
 
-/** How often servers of this datacenter that are missing in the WAN pool are invited, ms. */
+/** The interval at which this datacenter's servers are joined to the WAN pool if they are missing from it, in ms. */
 const floodIntervalMs = 60_000;
 
 export interface MembershipHooks {
-  /** Members of a pool came, went or changed; also when it is this one. Called inside gossip's step: must not throw. */
+  /**
+   * Called when members, including this one, join, leave or change. Gossip calls it synchronously, so it must not
+   * throw.
+   */
   readonly onMembers: (event: MemberEvent, pool: PoolKind) => void;
-  /** A message for every agent of the datacenter. */
+  /** Called for a user event that was broadcast in the datacenter. */
   readonly onUserEvent: (event: UserEventMessage) => void;
-  /** The datacenter has a new leader. */
+  /** Called when the datacenter has elected a new leader. */
   readonly onNewLeader: (nodeName: string) => void;
 }
 
@@ -50,17 +53,17 @@ export interface MembershipIdentity {
   readonly nodeName: string;
   /** UUID. */
   readonly nodeId: string;
-  /** Consul version to be compatible with. */
+  /** The Consul version that this agent is compatible with. */
   readonly version: string;
-  /** Address that members of the LAN are told. */
+  /** The address that is advertised in the LAN pool. */
   readonly advertise: string;
-  /** The same for the WAN. */
+  /** The address that is advertised in the WAN pool. */
   readonly advertiseWan: string;
 }
 
 export class Membership {
   readonly lan: Serf;
-  /** Of servers, unless the port is switched off. */
+  /** Only servers have a WAN pool, and only if its port is enabled. */
   readonly wan: Serf | undefined;
   readonly #datacenter: string;
   readonly #isServer: boolean;
@@ -78,7 +81,7 @@ export class Membership {
     this.#logger = ports.logger;
   }
 
-  /** Nothing is bound before {@link Membership.start}. @throws Error when a keyring file is unusable. */
+  /** No port is bound before {@link Membership.start}. @throws Error if a keyring file is unusable. */
   static async create(
     config: Config,
     identity: MembershipIdentity,
@@ -145,48 +148,48 @@ export class Membership {
     return membership;
   }
 
-  /** Binds the pools' ports. @throws Error when one is taken. */
+  /** Binds the ports of the pools. @throws Error if a port is in use. */
   async start(): Promise<void> {
-    // The WAN first: others learn from the LAN that they may join us there.
+    // The WAN pool starts first, because servers try to join it as soon as they see this agent in the LAN pool.
     await this.wan?.start();
     await this.lan.start();
     this.#scheduleFlood();
   }
 
-  /** All members of a pool, this one included; of a pool that this agent is not in, none. */
+  /** Returns all members of a pool, including this one. The list is empty if this agent is not in the pool. */
   members({ wan }: { readonly wan: boolean }): readonly Member[] {
     return (wan ? this.wan : this.lan)?.members() ?? [];
   }
 
-  /** This agent as the members of its LAN see it. */
+  /** This agent's own member record in the LAN pool. */
   get self(): Member {
     return this.lan.localMember;
   }
 
-  /** Members of the LAN that are alive, this one included. */
+  /** The number of alive LAN members, including this one. */
   get memberCount(): number {
     return this.lan.numAlive;
   }
 
-  /** Where this node stands in the LAN; null when it does not measure. */
+  /** This node's LAN coordinate, or null if coordinates are disabled. */
   get coordinate(): Coordinate | null {
     return this.lan.coordinate;
   }
 
   /**
-   * Enters a pool through members of it.
-   * @throws Error for the WAN on an agent that is no server.
+   * Joins a pool through the given members.
+   * @throws Error if the WAN pool is requested and this agent has none.
    */
   async join(addresses: readonly string[], { wan }: { readonly wan: boolean }): Promise<JoinResult> {
     const pool = wan ? this.wan : this.lan;
     if (pool === undefined) {
-      // On a client in Consul's words.
+      // On a client, the message matches Consul's.
       const server = this.#isServer ? 'a server with a WAN port' : 'a server';
       throw new Error(`Must be ${server} to join WAN cluster`);
     }
     const name = wan ? 'WAN' : 'LAN';
     this.#logger.info(`(${name}) joining`, { [`${name.toLowerCase()}_addresses`]: addresses });
-    // What happened before is not ours to repeat: events would fire twice.
+    // Events from before the join are ignored, because they would otherwise fire twice.
     const result = await pool.join(addresses, true);
     if (result.joined > 0) {
       this.#logger.info(`(${name}) joined`, { number_of_nodes: result.joined });
@@ -197,8 +200,8 @@ export class Membership {
   }
 
   /**
-   * Declares a failed member gone for good, in the WAN too.
-   * @returns false when no member has that name.
+   * Marks a failed member as left, in both pools.
+   * @returns false if no member has that name.
    */
   async forceLeave(name: string, prune: boolean): Promise<boolean> {
     const suffix = `.${this.#datacenter}`;
@@ -211,7 +214,7 @@ export class Membership {
     return pools.length > 0;
   }
 
-  /** Sends a message to every agent of the datacenter, this one included. @throws SerfError when it is too long. */
+  /** Broadcasts an event to all agents of the datacenter, including this one. @throws CallError if it is too large. */
   broadcast(name: string, payload: Uint8Array): void {
     try {
       this.lan.userEvent(name, payload, false);
@@ -221,7 +224,7 @@ export class Membership {
     }
   }
 
-  /** Says goodbye, in the WAN first: who is still in the LAN is a member of the datacenter. */
+  /** Leaves the WAN pool first, because an agent belongs to its datacenter as long as it is in the LAN pool. */
   async leave(): Promise<void> {
     this.#flood?.cancel();
     await this.wan?.leave();
@@ -233,7 +236,7 @@ export class Membership {
     await Promise.all([this.wan?.shutdown(), this.lan.shutdown()]);
   }
 
-  /** Asks the members of the pools about their keys. */
+  /** Runs a keyring operation on all members of the pools. */
   readonly keyring: KeyringOperation = async (request) => {
     const { lan, wan } = this;
     const answer = async (pool: Serf, isWan: boolean): Promise<KeyringResponse> => ({
@@ -254,7 +257,7 @@ export class Membership {
     });
   }
 
-  /** Invites this datacenter's servers into the WAN pool. */
+  /** Joins this datacenter's servers to the WAN pool. */
   #floodSoon(): void {
     const { wan } = this;
     if (wan === undefined || this.#flooding) return;

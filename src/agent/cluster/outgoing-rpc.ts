@@ -10,7 +10,7 @@ import {
   type RpcDial,
   RpcPool,
 } from '../../rpc/index.ts';
-/** This agent's way out to port 8300 of servers: connections, encrypted as configured, kept in a pool. */
+/** Creates the dialer and the connection pool for RPCs to the servers (port 8300), with TLS as configured. */
 import type { AutoEncrypt } from '../security/auto-encrypt.ts';
 import { serverNameOf } from '../security/server-name.ts';
 
@@ -20,8 +20,8 @@ export interface OutgoingRpc {
 }
 
 /**
- * @param ports.tls what encrypts when `verify_outgoing` or a certificate signed by the servers demands it.
- * @param auto holds such a certificate.
+ * @param deps.tls the TLS client, which is used with `verify_outgoing` or an auto-encrypt certificate.
+ * @param auto the holder of the auto-encrypt certificate.
  */
 export function createOutgoingRpc(
   config: Config,
@@ -31,7 +31,7 @@ export function createOutgoingRpc(
   const { tls, server } = config;
   const dial = createRpcDialer({
     network: ports.streams,
-    // Only this setting begins TLS; with certificates alone connections stay plain.
+    // Configured certificates alone do not enable TLS for outgoing connections.
     tls:
       tls.verifyOutgoing || auto !== undefined
         ? {
@@ -51,7 +51,7 @@ export function createOutgoingRpc(
   return { dial, pool };
 }
 
-/** What TLS between agents may be, in Node's words. */
+/** Returns the minimum version and the ciphers for TLS between agents, as Node.js options. */
 export function rpcTlsLimits({ tls }: Config): {
   readonly minVersion: (typeof nodeTlsVersions)[keyof typeof nodeTlsVersions];
   readonly ciphers?: string;

@@ -1,8 +1,8 @@
 /**
- * The keys of a gossip pool and the file that holds them (Keyring). The file begins with the key of the configuration;
- * from then on rotation keeps it up to date, and it counts more than the configuration, which nobody changes with every
- * rotation. Not so before the key has met another member: it may be a typing error, and who corrects that in the
- * configuration must be heard.
+ * Loads and saves the keyring of a gossip pool. The keyring file is initialized with the configured key. Key rotation
+ * then updates the file, which takes precedence because operators do not edit the configuration after each rotation.
+ * The exception is a key with which no other member has been reached yet: it may be a typo, so a corrected key in the
+ * configuration replaces it.
  */
 import { decodeGoBase64 } from '../../codec/index.ts';
 import { formatKeyringFile, Keyring, KeyringError, parseKeyringFile } from '../../gossip/index.ts';
@@ -10,17 +10,17 @@ import type { FileStore, Logger } from '../../interfaces/index.ts';
 
 export interface PoolKeyring {
   readonly keyring: Keyring;
-  /** Takes over what rotation has made of the keys. */
+  /** Saves the keys after a rotation. */
   readonly save: (keys: readonly Uint8Array[]) => Promise<void>;
-  /** Another member was met: the key is right. */
+  /** Records that another member was reached, which proves that the key is correct. */
   readonly confirm: () => Promise<void>;
 }
 
 export interface KeyringOptions {
   readonly pool: 'lan' | 'wan';
-  /** Key of the configuration in base64, "" for none. */
+  /** The configured key in base64, or "" for none. */
   readonly encrypt: string;
-  /** undefined keeps nothing. */
+  /** If undefined, the keyring is not persisted. */
   readonly files: FileStore | undefined;
   readonly logger: Logger;
 }
@@ -28,13 +28,13 @@ export interface KeyringOptions {
 const untriedText = 'The key beside this file comes from the configuration and has met no other agent yet.\n';
 
 /**
- * undefined when nothing is encrypted.
- * @throws Error when the file cannot be read, or a key is none.
+ * Returns undefined if gossip is not encrypted.
+ * @throws Error if the file is unreadable or a key is invalid.
  */
 export async function openPoolKeyring(options: KeyringOptions): Promise<PoolKeyring | undefined> {
   const { pool, encrypt, files, logger } = options;
   const path = pool === 'lan' ? 'serf/local.keyring' : 'serf/remote.keyring';
-  /** Beside the keyring as long as its key is untried. */
+  /** This marker file exists as long as the key is unconfirmed. */
   const untriedPath = `${path}.untried`;
   const given = encrypt === '' ? undefined : decodeGoBase64(encrypt);
   const stored = await files?.read(path);
@@ -57,7 +57,7 @@ export async function openPoolKeyring(options: KeyringOptions): Promise<PoolKeyr
   });
   const begin = async (key: Uint8Array): Promise<PoolKeyring> => {
     const keyring = new Keyring([key]);
-    // In this order: a key without the mark counts as tried.
+    // The marker is written first, because a key without the marker counts as confirmed.
     await files?.write(untriedPath, untriedText, { sync: true });
     await write(keyring.keys);
     isUntried = true;

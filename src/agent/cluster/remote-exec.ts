@@ -1,32 +1,31 @@
 import { parseGoJson } from '../../codec/index.ts';
 import type { Clock, Logger, ProcessRunner, Timer } from '../../interfaces/index.ts';
 /**
- * Remote execution, the agent's side: an event names a folder in the KV store, the folder holds a command, and every
- * agent that the event is for runs it and writes into the folder that it began, what the command says, and how it ended.
- * All of it belongs to a session of the one who asked: once that is gone, so is the folder, and nothing can be written
- * any more. Off unless `disable_remote_exec = false`, since it gives a shell to whoever may fire events.
+ * Implements the agent's side of remote execution. An event names a KV prefix that contains a command. Each targeted
+ * agent runs the command and writes an acknowledgement, the output and the exit code under the prefix. All keys belong
+ * to the requester's session: when it ends, they are deleted and further writes fail. The feature requires
+ * `disable_remote_exec = false`, because it gives shell access to any client that may fire events.
  */
 import { byteStringFromUtf8, trimTrailing } from '../../lib/index.ts';
 import type { NamedCaller, UserEvent } from '../../model/index.ts';
 
-/** Name of the event. */
 export const remoteExecEvent = '_rexec';
 
-/** Output is written in pieces of this size, bytes, or after this silence, ms; as the reference agent. */
+/** As in Consul, output is written in chunks of this many bytes, or after this idle time in ms. */
 const outputBytes = 4096;
 const outputIdleMs = 500;
-/** Output that may wait to be written, bytes; a command that says more is cut short. */
+/** The limit of buffered output, in bytes. A command that exceeds it is killed. */
 const outputWaitingBytesMax = 4 * 1024 * 1024;
-/** A command may take its time; one that is still there after a day hangs, ms. */
+/** A command that still runs after a day is considered hung, in ms. */
 const runTimeoutMs = 24 * 3600 * 1000;
-/** Commands at a time; more are refused, and the one who asked sees no acknowledgement. */
+/** The limit of concurrent commands. Further requests are rejected and get no acknowledgement. */
 const runsMax = 32;
-/** Without output a sign of life is written this often, ms, when the job does not say. */
+/** The heartbeat interval while there is no output, in ms, unless the job sets its own. */
 const waitMsDefault = 2000;
-/** What is told when a command could not be run at all. */
+/** The exit code that is reported if the command could not be started. */
 const failedExitCode = 255;
 
-/** The command in the folder; `Script` is base64, `Wait` nanoseconds. */
+/** The job in the KV store. `Script` is in base64, and `Wait` is in nanoseconds. */
 interface Job {
   readonly Command?: string;
   readonly Args?: readonly string[];
@@ -43,9 +42,9 @@ export interface RemoteExecOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly processRunner: ProcessRunner;
-  /** Puts a script where it can be run from; `remove` deletes it. */
+  /** Writes a script to an executable file, which `remove` deletes. */
   readonly storeScript: (script: Uint8Array) => Promise<{ readonly path: string; remove(): Promise<void> }>;
-  /** The program that reads command lines. */
+  /** The shell that runs command lines. */
   readonly shell: string;
   /** `disable_remote_exec`. */
   readonly disabled: boolean;
@@ -60,12 +59,12 @@ export class RemoteExec {
     this.#options = options;
   }
 
-  /** Kills what runs. */
+  /** Kills the running commands. */
   stop(): void {
     this.#stop.abort();
   }
 
-  /** Does what the event asks for; settles when that is done. Never rejects. */
+  /** Runs the job that the event names and resolves when it has finished. Never rejects. */
   async handle(event: Pick<UserEvent, 'ID' | 'Payload'>): Promise<void> {
     const { logger, disabled } = this.#options;
     if (disabled) {
@@ -107,7 +106,7 @@ export class RemoteExec {
     }
   }
 
-  /** @returns the exit code, -1 when a signal ended it. */
+  /** @returns the exit code, or -1 if a signal ended the process. */
   async #run(job: Job, folder: JobFolder): Promise<number> {
     const { clock, logger, processRunner, shell } = this.#options;
     const script = job.Script ? await this.#options.storeScript(Buffer.from(job.Script, 'base64')) : undefined;
@@ -127,7 +126,7 @@ export class RemoteExec {
           },
         })
         .finally(() => output.end());
-      // Looked at below, after the output.
+      // The rejection is handled below, after the output has been written.
       running.catch(() => undefined);
       for (let piece = await output.next(); piece !== undefined; piece = await output.next()) {
         if (!(await folder.writeOutput(piece))) ended.abort(new Error('its session is gone'));
@@ -137,7 +136,7 @@ export class RemoteExec {
       logger.debug('failed to start remote exec', { error: startError });
       return failedExitCode;
     } finally {
-      // Whatever went wrong here, nothing may run on that nobody hears of.
+      // After any failure, the command must not keep running with its output unreported.
       ended.abort(new Error('its output cannot be written'));
       output.end();
       await script?.remove();
@@ -145,7 +144,7 @@ export class RemoteExec {
   }
 }
 
-/** What the folder of one job holds, and this node's part of it. */
+/** Reads a job from its KV prefix and writes this node's results there. */
 class JobFolder {
   readonly #options: RemoteExecOptions;
   readonly #folder: string;
@@ -158,10 +157,10 @@ class JobFolder {
     this.#session = session;
   }
 
-  /** The job; undefined when it is not there (any more). */
+  /** Returns the job, or undefined if its key does not exist. */
   async readJob(): Promise<Job | undefined> {
-    // Any server may answer, which spreads the load of a large fleet; one that has not heard of the job yet is not
-    // the last word.
+    // A stale read spreads the load of a large cluster over all servers. If that server has not replicated the job yet,
+    // the leader is queried.
     for (const AllowStale of [true, false]) {
       const { Entries } = await this.#options.caller.call('KVS.Get', {
         ...this.#target(),
@@ -174,7 +173,7 @@ class JobFolder {
     return undefined;
   }
 
-  /** Writes a key of this node. @returns false when the session is gone. */
+  /** Writes a key under this node's prefix. @returns false if the session has ended. */
   async write(name: string, value?: Uint8Array): Promise<boolean> {
     return this.#options.caller.call('KVS.Apply', {
       ...this.#target(),
@@ -187,7 +186,7 @@ class JobFolder {
     });
   }
 
-  /** Writes the next piece of output; an empty one is a sign of life. */
+  /** Writes the next output chunk. An empty chunk is a heartbeat. */
   writeOutput(piece: Uint8Array): Promise<boolean> {
     const number = (this.#pieces++).toString(16).padStart(5, '0');
     return this.write(`out/${number}`, piece);
@@ -199,14 +198,17 @@ class JobFolder {
   }
 }
 
-/** Output as it is to be written: full pieces at once, the rest after a silence, and empty ones as signs of life. */
+/**
+ * Splits output into chunks. Full chunks are emitted at once, partial ones after an idle time, and empty ones as
+ * heartbeats.
+ */
 class OutputPieces {
   readonly #clock: Clock;
   readonly #waitMs: number;
   readonly #waiting: Uint8Array[] = [];
   #bytes = 0;
   #ended = false;
-  /** The rest has waited long enough. */
+  /** Whether the idle time of the partial chunk has elapsed. */
   #due = false;
   #idle: Timer | undefined;
   #wake: (() => void) | undefined;
@@ -216,7 +218,7 @@ class OutputPieces {
     this.#waitMs = waitMs;
   }
 
-  /** @returns false when more waits than may. */
+  /** @returns false if the buffered output exceeds the limit. */
   push(chunk: Uint8Array): boolean {
     this.#waiting.push(chunk);
     this.#bytes += chunk.length;
@@ -235,7 +237,7 @@ class OutputPieces {
     this.#wake?.();
   }
 
-  /** The next piece; undefined after the last one. */
+  /** Returns the next chunk, or undefined after the last one. */
   async next(): Promise<Uint8Array | undefined> {
     let isTimeForLife = false;
     const life = this.#clock.after(this.#waitMs, () => {

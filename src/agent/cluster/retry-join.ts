@@ -1,21 +1,21 @@
 /**
- * Joining a pool at the start. `start_join` has one attempt and must succeed; `retry_join` goes on in the background
- * until it has joined once, or its attempts are used up and the agent ends, so that a supervisor sees it.
+ * Implements `retry_join`. Unlike `start_join`, which makes one attempt that must succeed, it retries in the background
+ * until a join succeeds. If the attempts are exhausted, the agent exits so that its supervisor notices.
  */
 import type { JoinResult } from '../../gossip/index.ts';
 import { type Clock, type Logger, sleep } from '../../interfaces/index.ts';
 
 export interface RetryJoinOptions {
   readonly cluster: 'LAN' | 'WAN';
-  /** Addresses, and strings that a cloud turns into addresses. */
+  /** Addresses and cloud auto-join strings. */
   readonly entries: readonly string[];
   readonly intervalMs: number;
-  /** Attempts after the first; 0 = without end. */
+  /** The number of attempts after the first, or 0 for no limit. */
   readonly retriesMax: number;
-  /** Turns an entry into addresses. @throws Error when they cannot be found. */
+  /** Resolves an entry to addresses. @throws Error if the discovery fails. */
   readonly discover: (entry: string) => Promise<readonly string[]>;
   readonly join: (addresses: readonly string[]) => Promise<JoinResult>;
-  /** The attempts are used up. */
+  /** Called when all attempts have failed. */
   readonly onExhausted: (error: Error) => void;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -1,6 +1,6 @@
 /**
- * What stands behind this agent's calls: itself, as a server alone or among others, or servers elsewhere. The front
- * doors, checks and anti-entropy do not know which.
+ * The interface that the server role and the client role share. The HTTP and DNS servers, checks and anti-entropy use
+ * it without knowing whether calls are served locally or by remote servers.
  */
 import type { MemberEvent } from '../../gossip/index.ts';
 import type { AgentSelf } from '../../http/index.ts';
@@ -11,34 +11,36 @@ import type { PoolKind } from './gossip-pool.ts';
 export interface ClusterSide {
   readonly caller: NamedCaller;
   readonly snapshots: Snapshots;
-  /** Whether reads are answered from this agent's own copy of the replicated state at this moment, asking nobody. */
+  /** Whether reads are currently served from this agent's own copy of the replicated state, without an RPC. */
   answersReads(allowStale: boolean): boolean;
   /**
-   * The rights of a token; null while ACLs are off.
+   * Returns the permissions of a token, or null while ACLs are disabled.
    * @throws CallError `ACL not found`.
    */
   resolveToken(secret: string): Promise<Authorizer | null>;
-  /** The accessor of a token, to be named in logs; "" when it is not known. */
+  /** Returns the accessor ID of a token for the log, or "" if it is unknown. */
   accessorOf(secret: string): Promise<string>;
-  /** Grows whenever a token may have other rights than before; undefined while others say what tokens may. */
+  /** Increases whenever a token's permissions may have changed. It is undefined while tokens are resolved remotely. */
   rightsEdition(): number | undefined;
-  /** PEM of authorities to trust beside those of the configuration: the mesh's, when it signs the clients' certificates. */
+  /**
+   * Returns the PEM roots to trust in addition to the configured CAs: the mesh roots, if they sign client certificates.
+   */
   trustedRoots(): readonly string[];
-  /** The sections `consul` and, of a server, `raft` of `info`. */
+  /** Returns the `consul` section of `info`, and on a server also the `raft` section. */
   stats(): AgentSelf['Stats'];
-  /** Gossip says something about members. Called inside gossip's step: returns at once and does not throw. */
+  /** Handles a membership event. Gossip calls it synchronously, so it must neither block nor throw. */
   membersChanged(event: MemberEvent, pool: PoolKind): void;
   /**
-   * What must be before gossip: a server opens port 8300, for whoever hears of it will call it; a client gets its
-   * certificate, if servers are to sign it.
+   * Runs before gossip starts. A server opens port 8300, because members call it as soon as they discover it. A client
+   * obtains its certificate if auto-encrypt is enabled.
    */
   prepare(): Promise<void>;
-  /** Takes up work; gossip has begun by then. */
+  /** Starts the role after gossip has started. */
   start(): Promise<void>;
-  /** Before gossip leaves. */
+  /** Runs before the agent leaves the gossip pools. */
   prepareLeave(): Promise<void>;
-  /** After gossip has left. */
+  /** Runs after the agent has left the gossip pools. */
   finishLeave(): Promise<void>;
-  /** Ends everything; calls that come later fail. */
+  /** Stops the role. Later calls fail. */
   stop(): Promise<void>;
 }

@@ -1,6 +1,6 @@
 /**
- * This agent as a server: replicated state, the log behind it (in memory alone with `-dev`, raft on disk otherwise), and
- * port 8300, where clients and other servers come in.
+ * The server role of an agent. It consists of the replicated state, its log (in memory with `-dev`, otherwise Raft on
+ * disk) and the listener on port 8300 for clients and other servers.
  */
 import { goNetError } from '../../api-client/index.ts';
 import { type Config, ConfigError } from '../../config/index.ts';
@@ -67,7 +67,7 @@ import { createOutgoingRpc } from './outgoing-rpc.ts';
 import type { ClusterSide } from './role.ts';
 import { WanMap } from './wan-map.ts';
 
-/** Where raft keeps its files in the data directory. */
+/** Raft's subdirectory in the data directory. */
 const raftDirectory = 'raft';
 
 export interface ServerSideOptions {
@@ -75,11 +75,11 @@ export interface ServerSideOptions {
   readonly nodeId: string;
   /** Address that this server advertises. */
   readonly address: string;
-  /** Consul version to be compatible with. */
+  /** The Consul version that this server is compatible with. */
   readonly version: string;
-  /** What replication asks the primary datacenter with, "" for none. */
+  /** Returns the token for replication from the primary datacenter, or "" for none. */
   readonly replicationToken: () => string;
-  /** This server among the members; undefined until it is made, which needs the server. */
+  /** Returns undefined until the membership exists. It is created after the server, on which it depends. */
   readonly membership: () => Membership | undefined;
   readonly clock: Clock;
   /** An exception in one of its timers ends the process, because Raft cannot continue after a skipped step. */
@@ -92,17 +92,17 @@ export interface ServerSideOptions {
   /** Small files in the data directory, if there is one. */
   readonly files: FileStore | undefined;
   readonly tls: { readonly client: TlsClient; readonly server: TlsServer | null };
-  /** PEM of the authorities that were configured. */
+  /** Returns the configured CA certificates as PEM. */
   readonly ca: () => readonly string[];
   /** The data directory; undefined keeps everything in memory. */
   readonly disk: Disk | undefined;
-  /** The replicated state is about to change, or another server leads. */
+  /** Called before the replicated state changes, and when the leader changes. */
   readonly onClusterChange: () => void;
-  /** The disk or the state failed: this process must end, and starts over from what is on the disk. */
+  /** Called after a disk or state machine failure. The process must exit, and the next start recovers from the disk. */
   readonly onFailure: (error: Error) => void;
 }
 
-/** @throws Error when what is on the disk is damaged, or `peers.json` wrong. */
+/** @throws Error if the data on disk is corrupt or `peers.json` is invalid. */
 export async function openServerSide(options: ServerSideOptions): Promise<ClusterSide> {
   const { config, nodeId, address, clock, random, logger, metrics, streams, tls } = options;
   const { datacenter, ports } = config;
@@ -152,7 +152,7 @@ export async function openServerSide(options: ServerSideOptions): Promise<Cluste
       wan: {
         datacenters: () => wan.datacenters(),
         serversOf: (other) => wan.serversOf(other),
-        // Without a WAN pool this server stands where everybody begins.
+        // Without a WAN pool, the server reports the initial coordinate.
         coordinates: () =>
           options.membership()?.wan === undefined
             ? [
@@ -180,7 +180,7 @@ export async function openServerSide(options: ServerSideOptions): Promise<Cluste
     serverHealthIntervalMs: config.server.healthIntervalMs,
     acl: { ...aclOptions(config), remote: remoteAclSettings(config) },
     ...(options.files === undefined ? {} : { files: options.files }),
-    // In the words that people look up.
+    // Errors use Go's wording, because that is what users search for.
     http: (request) =>
       options.http(request).catch((error: unknown) => {
         throw new Error(goNetError(error), { cause: error });
@@ -193,7 +193,7 @@ export async function openServerSide(options: ServerSideOptions): Promise<Cluste
     autopilot: autopilotSettings(config),
     connectEnabled: config.connect.enabled,
     connectSettings: authoritySettings(config),
-    // Without a disk there is one server, and its certificates are trusted by agents only where they get theirs from it.
+    // An in-memory server creates its CA root lazily, unless auto-encrypt needs the root to issue agent certificates.
     connectRootWhenAsked: options.disk === undefined && !config.autoEncrypt.allowTls,
     coordinatePeriodMs: config.server.coordinateUpdatePeriodMs,
     disableCoordinates: config.disableCoordinates,
@@ -275,7 +275,7 @@ export async function openServerSide(options: ServerSideOptions): Promise<Cluste
   };
 }
 
-/** Who gave a directory, or an image that has one as a volume, expects what is written to be there tomorrow. */
+/** A user who sets a data directory, or runs an image that has one as a volume, expects data to be persisted. */
 function warnOfMemory({ dataDir }: Config, logger: Logger): void {
   logger.warn(
     'with -dev keys, sessions and ACLs are kept in memory and gone after a restart; to keep them in the data directory ' +
@@ -284,7 +284,7 @@ function warnOfMemory({ dataDir }: Config, logger: Logger): void {
   );
 }
 
-/** @throws ConfigError for an entry that cannot be one. */
+/** @throws ConfigError if an entry is invalid. */
 export function bootstrapEntries({ server }: Config): readonly ConfigEntryBody[] {
   return server.configEntries.map((entry, at) => {
     try {
@@ -298,7 +298,7 @@ export function bootstrapEntries({ server }: Config): readonly ConfigEntryBody[]
   });
 }
 
-/** @throws ConfigError for settings by which no authority can be run. */
+/** @throws ConfigError if the CA settings are invalid. */
 export function authoritySettings({ connect }: Config): Config['connect']['caConfig'] {
   if (!connect.enabled) return {};
   try {

@@ -1,6 +1,6 @@
 /**
- * User events: short messages to all nodes, or to those that a filter names. Every agent judges for itself whether an
- * event is for it, and remembers the last ones, which is what watchers ask for.
+ * Fires and receives user events, which are short messages to all nodes or to those that match a filter. Each agent
+ * evaluates the filters itself and stores the most recent events for watches.
  */
 import {
   compileGoRegexp,
@@ -24,10 +24,10 @@ import {
 } from '../../model/index.ts';
 import { remoteExecEvent } from './remote-exec.ts';
 
-/** Events remembered; the oldest goes. */
+/** The number of stored events. The oldest is dropped first. */
 export const userEventsMax = 256;
 
-/** Matching steps for the filters of one event. They are enough for thousands of services. */
+/** The regular expression step budget for the filters of one event. It is enough for thousands of services. */
 const filterStepsMax = 5_000_000;
 
 export class UserEvents implements EventDoor {
@@ -47,7 +47,7 @@ export class UserEvents implements EventDoor {
     readonly caller: NamedCaller;
     readonly random: Random;
     readonly logger: Logger;
-    /** Gets the events that ask for a command to be run; they are not remembered. Default: they are passed over. */
+    /** Receives remote execution events, which are not stored. By default they are ignored. */
     readonly onRemoteExec?: (event: UserEvent) => void;
   }) {
     this.#nodeName = options.nodeName;
@@ -58,7 +58,7 @@ export class UserEvents implements EventDoor {
     this.#onRemoteExec = options.onRemoteExec ?? (() => undefined);
   }
 
-  /** The events for this node, oldest first; a new array for a new event. */
+  /** The events for this node, oldest first. Each new event creates a new array. */
   get events(): readonly UserEvent[] {
     return this.#events;
   }
@@ -78,7 +78,7 @@ export class UserEvents implements EventDoor {
     return event;
   }
 
-  /** Takes a message that reached this node by gossip; what is no event of ours is passed over. */
+  /** Handles a gossip event. Events without the user event prefix are ignored. */
   receive({ name, payload, lTime }: Pick<UserEventMessage, 'name' | 'payload' | 'lTime'>): void {
     if (!name.startsWith(userEventPrefix)) return;
     try {
@@ -102,7 +102,7 @@ export class UserEvents implements EventDoor {
     for (const listener of this.#listeners) listener();
   }
 
-  /** @throws GoRegexpError for a filter that some other agent thought fine. */
+  /** @throws GoRegexpError if a filter that the sending agent accepted is invalid here. */
   #isForUs({ Version, NodeFilter, ServiceFilter, TagFilter }: UserEvent): boolean {
     if (Version > userEventVersion) return false;
     const budget = { steps: filterStepsMax };

@@ -1,6 +1,6 @@
 /**
- * The datacenters and their servers as the WAN pool knows them, the nearest first: calls for another datacenter go to
- * one of its servers, and a failover asks datacenters in this order.
+ * Lists the datacenters and their servers from the WAN pool, nearest first. Cross-datacenter RPCs go to one of these
+ * servers, and a failover tries the datacenters in this order.
  */
 import { type ConsulServer, parseConsulServer, type Serf } from '../../gossip/index.ts';
 import { type Random, shuffled } from '../../interfaces/index.ts';
@@ -13,7 +13,7 @@ export class WanMap implements Wan {
   readonly #datacenter: string;
   readonly #random: Random;
 
-  /** @param pool asked for at each call: the pool is made after those who use its map. */
+  /** @param pool is called on each use, because the pool is created after the users of this map. */
   constructor(options: {
     readonly pool: () => Serf | undefined;
     readonly datacenter: string;
@@ -55,7 +55,7 @@ export class WanMap implements Wan {
       const Coord = pool?.cachedCoordinate(name);
       const list = byDatacenter.get(datacenter) ?? [];
       byDatacenter.set(datacenter, list);
-      // Servers of a datacenter call themselves by their own names.
+      // The node name is reported without its datacenter suffix.
       if (Coord !== undefined) list.push({ Node: name.slice(0, -(datacenter.length + 1)), Segment: '', Coord });
     }
     return [...byDatacenter].map(([Datacenter, Coordinates]) => ({ Datacenter, AreaID: 'wan', Coordinates }));

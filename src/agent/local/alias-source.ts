@@ -1,12 +1,12 @@
-/** Where alias checks look: this agent's local state, or another node in the catalog, followed by blocking queries. */
+/** Provides the data for alias checks, from the local state or from blocking catalog queries for another node. */
 import type { AliasedCheck, AliasSource, AliasView } from '../../checks/index.ts';
 import { type Clock, sleep } from '../../interfaces/index.ts';
 import type { HealthCheck, NamedCaller } from '../../model/index.ts';
 import type { LocalState } from './local-state.ts';
 
-/** After a failed query (ms): servers may be electing, and nobody waits for this. */
+/** The delay after a failed query, in ms. The servers may be electing a leader, and no caller is waiting. */
 const retryMs = 5_000;
-/** After an answer that says nothing new (ms). */
+/** The delay after a response without changes, in ms. */
 const idlePauseMs = 1_000;
 
 export function createAliasSource(dependencies: {
@@ -14,7 +14,7 @@ export function createAliasSource(dependencies: {
   readonly caller: NamedCaller;
   readonly datacenter: string;
   readonly clock: Clock;
-  /** What other nodes are looked at with. */
+  /** Returns the token for reading other nodes. */
   readonly token?: () => string;
 }): AliasSource {
   const { state, caller, datacenter, clock, token } = dependencies;
@@ -35,7 +35,7 @@ export function createAliasSource(dependencies: {
         const checks = await caller.call('Health.NodeChecks', { ...request, MinQueryIndex: index }, signal);
         const services = await caller.call('Catalog.NodeServices', request, signal);
         const isNews = checks.Index !== index;
-        // A cluster that was restored counts from lower numbers.
+        // The index can go backwards after a snapshot restore.
         index = checks.Index < index ? 0 : checks.Index;
         onView(
           services.NodeServices === null
@@ -45,7 +45,7 @@ export function createAliasSource(dependencies: {
                 checks.HealthChecks,
               ),
         );
-        // A server that answers without news is not asked again at once.
+        // The delay prevents a busy loop if the server returns without a change.
         if (!isNews) await sleep(clock, idlePauseMs, signal);
       } catch {
         if (signal.aborted) return;

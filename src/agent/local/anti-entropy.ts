@@ -1,8 +1,8 @@
 /**
- * Anti-entropy: carries local state to the servers' catalog. A partial sync sends what is known to differ, at once; a
- * full sync asks the servers what they have for this node and repairs both ways, because a server may have lost or
- * changed it. One sync runs at a time, and it reads from the leader: what it compares with is never older than what it
- * has sent.
+ * Anti-entropy syncs the local state to the servers' catalog. A partial sync immediately sends the known changes. A
+ * full sync reads this node's catalog entries and repairs differences in both directions, because a server may have
+ * lost or changed them. Only one sync runs at a time, and it reads from the leader, so it never compares with data that
+ * is older than its own writes.
  */
 import { setMaxListeners } from 'node:events';
 import { MsgpackError } from '../../codec/index.ts';
@@ -22,25 +22,28 @@ import { FailedItems } from '../failed-items.ts';
 import { isBlocked } from '../security/acl.ts';
 import type { LocalState, Origin, Removal } from './local-state.ts';
 
-/** Time between full syncs, plus as much again at random (ms). */
+/** The interval between full syncs, in ms. A random jitter of up to the same length is added. */
 const fullSyncIntervalMs = 60_000;
-/** After a sync that failed, a full one follows after this, twice as much after each further failure, plus as much … */
+/**
+ * The backoff before the full sync after a failure, in ms. It doubles with each failure, and up to 100% jitter is
+ * added.
+ */
 const retryMs = 3_000;
-/** … again at random; the longest (ms). The first comes soon enough that a leader election goes unnoticed. */
+/** The maximum backoff, in ms. The first retry is early enough that a leader election goes unnoticed. */
 const retryMsMax = 15_000;
-/** After a change among the servers, at random up to this, so that not all agents come at once (ms). */
+/** The maximum random delay after the set of servers changes, so that the agents do not all sync at once, in ms. */
 const serversChangedMs = 3_000;
-/** Who registers may look up at once what a server that answers has; one that is silent holds nobody up for longer (ms). */
+/** How long a registration waits for its sync, so that the client can read its own write, in ms. */
 const answerWaitMs = 2_000;
 /**
- * Services, or checks, on their way to the servers at once: these write to their disks once for all that has come
- * meanwhile. Half of the streams that a connection keeps, so that others' calls have some, too.
+ * The limit of concurrent service or check RPCs. Servers batch concurrent writes into one disk write. The limit is half
+ * of the streams that a connection keeps open, which leaves streams for other calls.
  */
 const callsMax = 16;
-/** Up to so many members what is random is not stretched; beyond, it grows by one for each doubling. */
+/** Above this cluster size, the jitter factor grows by one for each doubling. */
 const scaleThreshold = 128;
 
-/** What the servers should know about the node itself. */
+/** The node's own catalog data. */
 export interface NodeIdentity {
   readonly ID: string;
   readonly Node: string;
@@ -50,15 +53,15 @@ export interface NodeIdentity {
   readonly Meta: Readonly<Record<string, string>>;
 }
 
-/** The agent's own tokens, as the sync needs them. */
+/** The agent's tokens that the sync uses. */
 export interface SyncTokens {
-  /** For what was registered without a token. */
+  /** The token for registrations that have none. */
   readonly user: () => string;
-  /** The same for definitions of files. */
+  /** The token for definitions from configuration files that have none. */
   readonly files: () => string;
-  /** For the node, and for taking things off it. */
+  /** The token for updating the node and removing entries from it. */
   readonly agent: () => string;
-  /** The accessor of a token, to be named in logs; "" when it is not known. */
+  /** Returns the accessor ID of a token for the log, or "" if it is unknown. */
   readonly accessorOf: (token: string) => Promise<string>;
 }
 
@@ -77,18 +80,18 @@ export class AntiEntropy {
   #nodeInfoInSync = false;
   /** Counts changes of the node's info. */
   #nodeVersion = 0;
-  /** What the run under way, or the next, still has to do. */
+  /** The work that is pending for the current or the next run. */
   #changesDue = false;
   #fullDue = false;
   #running: Promise<void> | undefined;
-  /** For the next full sync; none while one is due or runs. */
+  /** The timer of the next full sync. It is undefined while a full sync is due or running. */
   #timer: Timer | undefined;
   #timerMs = Number.POSITIVE_INFINITY;
-  /** The full sync to come must not wait for its turn. */
+  /** Whether the next full sync must run early because the servers changed. */
   #serversChanged = false;
-  /** Syncs that failed in a row. */
+  /** The number of consecutive failed syncs. */
   #failures = 0;
-  /** What was told to be refused, with the reason: it is told once. */
+  /** The rejections that have been logged, with their reasons, so that each is logged once. */
   readonly #refusals = new Map<string, string>();
   readonly #failedItems = new FailedItems();
   #started = false;
@@ -103,11 +106,11 @@ export class AntiEntropy {
     readonly random: Random;
     /** The `agent` logger. */
     readonly logger: Logger;
-    /** What calls are made with where a registration brought no token; without it none. */
+    /** The fallback tokens for registrations without a token. If omitted, no token is sent. */
     readonly acl?: SyncTokens;
-    /** Members of the LAN pool. */
+    /** Returns the size of the LAN pool. */
     readonly memberCount: () => number;
-    /** Whether the agent may make only so many calls a second: what is sent at once would leave none to its users. */
+    /** Whether RPCs are rate-limited. Concurrent syncs would then use up the budget of API clients. */
     readonly isLimited?: () => boolean;
   }) {
     this.#state = dependencies.state;
@@ -119,33 +122,36 @@ export class AntiEntropy {
     this.#acl = dependencies.acl;
     this.#memberCount = dependencies.memberCount;
     this.#isLimited = dependencies.isLimited ?? (() => false);
-    // One for each call under way; Node warns of more than ten.
+    // Each call in flight adds a listener, and Node.js warns above ten.
     setMaxListeners(2 * callsMax, this.#stopped.signal);
   }
 
-  /** Begins with a full sync: what the servers still know from an earlier life need not be sent. */
+  /** Begins with a full sync, so that entries that the servers still have from a previous run are not sent again. */
   start(): void {
     this.#started = true;
     this.#fullDue = true;
     void this.#run();
   }
 
-  /** Ends at once; what is under way is given up. */
+  /** Stops immediately and aborts the calls in flight. */
   stop(): void {
     this.#stopped.abort(new Error('the agent stops'));
     this.#timer?.cancel();
   }
 
-  /** Sends what has changed here, and only then compares all with what the servers know: some of it they decide. */
+  /**
+   * Sends the local changes first and then runs a full sync, because the comparison adopts some fields from the
+   * catalog.
+   */
   async sendAndCompare(): Promise<void> {
     await this.syncChanges();
-    // A failure has set the time for that.
+    // A failure has already scheduled the full sync.
     if (this.#failures > 0) return;
     this.#fullDue = true;
     await this.#run();
   }
 
-  /** While paused (reload) nothing is begun; resuming does what came due. Pauses nest. */
+  /** No sync starts while paused, as during a reload. Resuming runs the pending work. Pauses can be nested. */
   pause(): void {
     this.#paused++;
   }
@@ -155,7 +161,7 @@ export class AntiEntropy {
     this.trigger();
   }
 
-  /** A server has come back, or another one leads: what failed may work now, and what it knows may differ. */
+  /** Schedules an early full sync after a server returns or the leader changes, because the catalog may differ. */
   serversChanged(): void {
     this.#serversChanged = true;
     if (this.#timer !== undefined) this.#schedule();
@@ -166,7 +172,7 @@ export class AntiEntropy {
     void this.syncChanges();
   }
 
-  /** Node metadata or addresses changed. */
+  /** Called when the node's metadata or addresses have changed. */
   nodeInfoChanged(): void {
     this.#nodeVersion++;
     this.#nodeInfoInSync = false;
@@ -174,15 +180,18 @@ export class AntiEntropy {
   }
 
   /**
-   * Sends everything that differs now. Resolves when every change made before the call was tried; failures are logged,
-   * stay marked and are retried, so a caller need not care.
+   * Sends all pending changes. Resolves when every change made before the call has been attempted. Failures are logged
+   * and retried later, so the caller does not have to handle them.
    */
   syncChanges(): Promise<void> {
     this.#changesDue = true;
     return this.#run();
   }
 
-  /** {@link syncChanges}, for whose answer a user waits: as long as servers answer, and for a moment where they do not. */
+  /**
+   * Like {@link syncChanges}, but for API requests: it waits for a limited time, and not at all while syncs are
+   * failing.
+   */
   async settled(): Promise<void> {
     const sent = this.syncChanges();
     if (this.#failures > 0) return;
@@ -205,9 +214,9 @@ export class AntiEntropy {
     await (this.#running ??= this.#rounds());
   }
 
-  /** Never rejects. What comes due during a round is done by the next. */
+  /** Runs rounds until no work is pending. Never rejects. */
   async #rounds(): Promise<void> {
-    // A service and its checks are set in one turn: what begins after it sends them together.
+    // A service and its checks are set in the same tick. Starting after that tick sends them together.
     await Promise.resolve();
     while (!this.#idle) {
       const full = this.#fullDue;
@@ -229,11 +238,11 @@ export class AntiEntropy {
         this.#schedule();
       }
     }
-    // In the turn in which nothing was left to do: what comes due after it starts anew.
+    // This is reset in the same tick as the idle check, so that later work starts a new run.
     this.#running = undefined;
   }
 
-  /** Sets the time of the next full sync, unless it is due sooner. */
+  /** Schedules the next full sync, unless one is already scheduled earlier. */
   #schedule(): void {
     const waitMs = this.#waitMs();
     const atMs = this.#clock.monotonicMs() + waitMs;
@@ -269,7 +278,7 @@ export class AntiEntropy {
       sameValue(remoteNode.TaggedAddresses, node.TaggedAddresses) &&
       sameValue(remoteNode.Meta, node.Meta);
     if (this.#nodeInfoInSync) this.#logger.trace('Node info in sync');
-    // What changes here meanwhile differs from what the servers had, and is sent.
+    // Local changes made in the meantime differ from the servers' response, so they are sent too.
     await this.#compareServices(services.NodeServices.Services ?? []);
     await this.#compareChecks(checks.HealthChecks);
   }
@@ -285,7 +294,7 @@ export class AntiEntropy {
     await visitInTurns(this.#clock, remote, (service) => {
       const local = state.services.get(service.ID);
       if (!local) {
-        // The leader keeps it.
+        // The leader manages the `consul` service.
         if (service.ID !== consulServiceId) stillThere(state.removedServices, service.ID);
         return;
       }
@@ -320,7 +329,7 @@ export class AntiEntropy {
         return;
       }
       if (local.check.ServiceID !== check.ServiceID) moved.push(check.CheckID);
-      // An output that waits for its deferred write is no difference.
+      // An output whose write is deferred does not count as a difference.
       const ignoreOutput = local.deferred !== undefined;
       if (sameCheck(local.check, check, ignoreOutput)) {
         if (local.deferred === undefined) state.markCheckInSync(check.CheckID, local.check);
@@ -334,10 +343,10 @@ export class AntiEntropy {
     });
   }
 
-  /** @throws what a server failed with; what it refuses is told and left to the next full sync. */
+  /** @throws on a server failure. Rejected items are logged and left for the next full sync. */
   async #sendChanges(): Promise<void> {
     const state = this.#state;
-    // First of all, with the agent's own token: others may have no rights over the node.
+    // The node is sent first and with the agent token, because other tokens may lack permission to write it.
     if (!this.#nodeInfoInSync) await this.#syncNodeInfo();
     const items = this.#failedItems;
     items.beginRound();
@@ -353,7 +362,10 @@ export class AntiEntropy {
     if (retries.length > 0) this.#fullDue = true;
   }
 
-  /** Those of one service together, to go one after the other: the first may have to bring the service along. */
+  /**
+   * Groups the checks by service. A group is sent sequentially, because its first check may have to register the
+   * service.
+   */
   #dirtyChecksByService(): Iterable<readonly string[]> {
     const { dirtyChecks, checks } = this.#state;
     const groups = new Map<string, string[]>();
@@ -368,12 +380,12 @@ export class AntiEntropy {
   }
 
   /**
-   * Several at a time. After a failure nothing more is begun, and what is under way comes to its end: the next round must
-   * not overtake it.
+   * Sends items concurrently. After a failure, no further item is started, and the calls in flight are awaited so that
+   * the next round cannot overtake them.
    */
   async #sendEach<T>(items: Iterable<T>, send: (item: T) => Promise<void>): Promise<void> {
     const left = [...items].values();
-    // A server in this process answers within the turn: many changes would be one long one.
+    // An in-process server responds within the same tick, so many changes would otherwise block the event loop.
     const paced = pacer(this.#clock);
     let failure: unknown;
     const lane = async (): Promise<void> => {
@@ -391,7 +403,7 @@ export class AntiEntropy {
     const token = this.#agentToken();
     const version = this.#nodeVersion;
     const refusal = await this.#attempt(() => this.#register({}, token));
-    // A name that another node has: what came after would be registered at that one.
+    // If another node has this name, further registrations would be attached to that node, so the round ends.
     if (refusal !== undefined && !isBlocked(refusal)) throw refusal;
     this.#nodeInfoInSync = version === this.#nodeVersion;
     if (refusal === undefined) this.#told('node', 'Synced node info', {});
@@ -403,7 +415,7 @@ export class AntiEntropy {
     const local = state.services.get(id);
     if (!local || local.inSync) return;
     const { service } = local;
-    // Checks of the service travel with it, so that it never shows up without them.
+    // The checks are sent with the service, so that it never appears in the catalog without them.
     const checks = [...state.checkIdsOf(id)]
       .map((checkId) => state.checks.get(checkId)!)
       .filter((entry) => !entry.inSync && this.#tokenOf(entry) === this.#tokenOf(local))
@@ -428,10 +440,10 @@ export class AntiEntropy {
     const local = state.checks.get(id);
     if (!local || local.inSync) return;
     const { check } = local;
-    // A service that was registered after this round had sent the services: the next round sends both.
+    // The service was registered after this round sent the services. The next round sends both.
     if (state.services.get(check.ServiceID)?.inSync === false) return;
     const token = this.#tokenOf(local);
-    // Without the service it belongs to, whose tags may have been overridden in the catalog.
+    // The service is not sent along, because its tags may have been overridden in the catalog.
     const refusal = await this.#attempt(() => this.#register({ Checks: [check] }, token));
     if (refusal?.message.includes(missingService) === true && state.services.get(check.ServiceID)?.inSync === true) {
       state.markServiceDirty(check.ServiceID);
@@ -448,7 +460,7 @@ export class AntiEntropy {
     const send = async (id: string, removal: Removal): Promise<void> => {
       if (removal.isRefused || removals.get(id) !== removal) return;
       removal.isRefused = !(await this.#deregister(kind, id, removal));
-      // Registered again meanwhile, it is no removal any more.
+      // The removal is obsolete if the item was registered again in the meantime.
       if (!removal.isRefused && removals.get(id) === removal) removals.delete(id);
     };
     await this.#sendEach(removals, ([id, removal]) =>
@@ -457,9 +469,9 @@ export class AntiEntropy {
   }
 
   /**
-   * With the token of the registration, else the default one, as it was registered. Should that have gone or lost its
-   * rights, with the agent's own: who may write the node may take anything off it.
-   * @returns false when the servers refuse.
+   * Deregisters with the registration's token, or the default token. If that token was deleted or lost its permissions,
+   * the agent token is tried, because write access to a node allows removing anything from it.
+   * @returns false if the servers reject the request.
    */
   async #deregister(kind: 'service' | 'check', id: string, removal: Removal): Promise<boolean> {
     const { origin } = removal;
@@ -508,7 +520,7 @@ export class AntiEntropy {
     );
   }
 
-  /** @returns why the servers refuse, or why the request cannot be encoded; other failures are thrown. */
+  /** @returns the error if the servers reject the request or it cannot be encoded. Other failures are thrown. */
   async #attempt(write: () => Promise<void>): Promise<CallError | undefined> {
     try {
       await write();
@@ -522,14 +534,14 @@ export class AntiEntropy {
 
   #told(key: string, text: string, fields: Fields, origin?: Origin): void {
     this.#refusals.delete(key);
-    // The registrator has a line of its own for each container.
+    // The registrator already logs a line for each container.
     if (origin === 'registrator') this.#logger.trace(text, fields);
     else this.#logger.info(text, fields);
   }
 
   /**
-   * Asking again changes nothing until somebody changes rights or registration: the next full sync does, and says
-   * nothing if it hears the same.
+   * Logs a rejection. Retrying is pointless until the permissions or the registration change, so only the next full
+   * sync retries. It logs a repeated rejection at debug level.
    */
   async #refused(key: string, what: string, fields: Fields, refusal: CallError, token: string): Promise<void> {
     const reason = refusalText(refusal.message);
@@ -542,7 +554,7 @@ export class AntiEntropy {
     else this.#logger.warn(text, { ...fields, ...more });
   }
 
-  /** The one that came with the registration, else the agent's for its kind. */
+  /** Returns the registration's token, or the agent's default token for its origin. */
   #tokenOf({ token, origin }: { readonly token: string; readonly origin: Origin }): string {
     return token || ((origin === 'file' ? this.#acl?.files() : this.#acl?.user()) ?? '');
   }
@@ -552,32 +564,36 @@ export class AntiEntropy {
   }
 }
 
-/** The servers have what is not here: it goes, with the token it had while that is known. */
+/** Queues the removal of an item that only the catalog has. It keeps the item's token if that is still known. */
 function stillThere(removals: Map<string, Removal>, id: string): void {
   const removal = removals.get(id);
   if (removal === undefined) removals.set(id, { token: '', origin: 'api', isRefused: false });
   else removal.isRefused = false;
 }
 
-/** Who refused to take it off has not got it any more. */
+/** Drops the rejected removals of items that the catalog no longer contains. */
 function forgetGone(removals: Map<string, Removal>, remoteIds: ReadonlySet<string>): void {
   for (const [id, { isRefused }] of removals) if (isRefused && !remoteIds.has(id)) removals.delete(id);
 }
 
-/** What servers from 1.9 on add to a service of the mesh: its virtual address, as `consul-virtual`. */
+/** Returns the tagged addresses that servers of Consul 1.9 and later add to mesh services, such as `consul-virtual`. */
 function addressesOfServers({ TaggedAddresses }: NodeService): NodeService['TaggedAddresses'] {
   return Object.fromEntries(Object.entries(TaggedAddresses ?? {}).filter(([name]) => name.startsWith('consul-')));
 }
 
-/** Of a check whose service the servers do not have. */
+/** The servers' error for a check whose service is not in the catalog. */
 const missingService = 'Missing service registration';
 
-/** 1 up to 128 members, then one more for each doubling, so that a big cluster's servers are not flooded. */
+/**
+ * Returns 1 up to 128 members and one more for each doubling, so that a large cluster does not overload its servers.
+ */
 export function scaleFactor(members: number): number {
   return members <= scaleThreshold ? 1 : Math.ceil(Math.log2(members) - Math.log2(scaleThreshold)) + 1;
 }
 
-/** Deep equality; a missing field, null and an empty list or map are the same here: servers do not keep them apart reliably. */
+/**
+ * Deep equality that treats undefined, null and empty values as equal, because servers do not preserve the difference.
+ */
 export function sameValue(a: unknown, b: unknown): boolean {
   if (a === b) return true;
   if (isEmpty(a) && isEmpty(b)) return true;
@@ -597,7 +613,7 @@ function isEmpty(value: unknown): boolean {
 }
 
 function sameService(a: NodeService, b: NodeService): boolean {
-  // How a service came to be registered is the agent's own affair, and servers do not keep it.
+  // Servers do not store whether a service was registered as a sidecar.
   const strip = (service: NodeService): object => ({
     ...withoutIndexes(service),
     LocallyRegisteredAsSidecar: undefined,

@@ -1,7 +1,5 @@
 import { isIPv4, isIPv6 } from 'node:net';
-/**
- * From what a user asked for to the records the catalog holds: IDs, names and defaults filled in as Consul does.
- */
+/** Converts service and check definitions to catalog records, with the same IDs, names and defaults as Consul. */
 import {
   type CheckDefinition,
   checkTypeOf,
@@ -39,8 +37,8 @@ export function serviceRecord(definition: ServiceDefinition): NodeService {
 }
 
 /**
- * An IP address names the service on both networks unless the definition says otherwise. Never null: servers keep both
- * apart, and agents of either kind would take turns in correcting the other's.
+ * An IP address becomes the LAN and WAN address unless the definition overrides them. The result is never null: servers
+ * distinguish null from empty, so Consul and Portolan agents would keep correcting each other's value.
  */
 function taggedAddresses({
   address,
@@ -53,7 +51,7 @@ function taggedAddresses({
   return { [`lan_${family}`]: own, [`wan_${family}`]: own, ...given };
 }
 
-/** A check with its final ID, and what runs it. */
+/** A check record with its final ID, and the definition that runs it. */
 export interface CheckRegistration {
   readonly check: HealthCheck;
   readonly definition: CheckDefinition;
@@ -81,7 +79,7 @@ export function serviceRegistrations(
   return [main, { service: proxy, checks, token: sidecar.token || token }];
 }
 
-/** The checks that come with a service: `service:<id>`, numbered by position when there are several. */
+/** Returns the checks of a service. Their default ID is `service:<id>`, with a position suffix if there are several. */
 export function serviceChecks(
   nodeName: string,
   service: NodeService,

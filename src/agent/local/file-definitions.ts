@@ -24,7 +24,7 @@ export interface DefinitionProblem {
   readonly key: string;
 }
 
-/** Why a check of a file may not run here. */
+/** Returns the reason why a check from a configuration file is not allowed, if there is one. */
 export function scriptRefusal(check: CheckDefinition, scripts: boolean): string | undefined {
   const type = checkTypeOf(check);
   return !scripts && (type === 'script' || type === 'docker') ? scriptsDisabled : undefined;

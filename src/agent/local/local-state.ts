@@ -1,7 +1,6 @@
 /**
- * Local state: the services and checks of this agent, with what the servers are known to have of each. It is the truth
- * about this host; anti-entropy (anti-entropy.ts) carries it to the servers. Everything here is synchronous and works
- * while every server is gone.
+ * Stores this agent's services and checks, and whether each is in sync with the servers. It is the source of truth for
+ * this host, and anti-entropy.ts syncs it to the catalog. All methods are synchronous and work without servers.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock, Random, Timer } from '../../interfaces/index.ts';
@@ -9,14 +8,13 @@ import type { CheckDefinition, HealthCheck, NodeService } from '../../model/inde
 import { OrderedMap } from '../../state/index.ts';
 import { IdSpellings } from './id-spellings.ts';
 
-/** Default of `check_update_interval`. */
 export interface LocalStateOptions {
-  /** Output-only changes are written to the servers after half of this plus a random part of it (ms); 0 = at once. */
+  /** Output-only changes are synced after 0.5 to 1.5 times this interval, in ms. With 0 they are synced at once. */
   readonly checkUpdateIntervalMs: number;
   readonly discardCheckOutput: boolean;
 }
 
-/** Where a registration came from: `file` ones are reloaded, the others are persisted. */
+/** The source of a registration. Those from `file` are reloaded, and the others are persisted. */
 export type Origin = 'file' | 'api' | 'registrator';
 
 export interface LocalService {
@@ -38,18 +36,18 @@ export interface LocalCheck {
   deferred: Timer | undefined;
 }
 
-/** What is no more here, until the servers have taken it off too. */
+/** A removed service or check whose removal from the catalog is pending. */
 export interface Removal {
-  /** The registration's own. */
+  /** The token of the registration. */
   readonly token: string;
   readonly origin: Origin;
-  /** The servers refuse it: they are asked again when the next full sync finds it there. */
+  /** Whether the servers rejected the removal. It is retried if the next full sync still finds the item. */
   isRefused: boolean;
   /** The checks of a removed service, which the servers delete with it. */
   readonly checks?: ReadonlyMap<string, Removal>;
 }
 
-/** What has happened here, for who tells it on. */
+/** A change to the local state, as reported to the timeline. */
 export type LocalNews =
   | { readonly kind: 'registered' | 'moved' | 'gone'; readonly service: NodeService }
   | { readonly kind: 'turned'; readonly check: HealthCheck; readonly before: HealthCheck };
@@ -62,11 +60,11 @@ export class LocalState {
   readonly #checks = new Map<string, LocalCheck>();
   readonly #serviceSpellings = new IdSpellings();
   readonly #checkSpellings = new IdSpellings();
-  /** The same records alone, as the HTTP API reads them. */
+  /** The bare records, which the HTTP API reads. */
   readonly #serviceRecords = new Records<NodeService>();
   readonly #checkRecords = new Records<HealthCheck>();
   readonly #checksOfService = new Map<string, Set<string>>();
-  /** Port → how many services have it. */
+  /** The number of services on each port. */
   readonly #ports = new Map<number, number>();
   /** IDs that differ from the servers or whose removal the servers have not seen. */
   readonly dirtyServices = new Set<string>();
@@ -82,7 +80,7 @@ export class LocalState {
     readonly clock: Clock;
     readonly random: Random;
     readonly options: LocalStateOptions;
-    /** Called when something differs from the servers. */
+    /** Called when there is a change to sync. */
     readonly onDirty: () => void;
     readonly onNews?: (news: LocalNews) => void;
   }) {
@@ -120,7 +118,7 @@ export class LocalState {
     return this.#services.get(id)?.service.LocallyRegisteredAsSidecar === true;
   }
 
-  /** The records as they are now, in the order of their IDs; later changes do not reach them. */
+  /** An immutable snapshot of the records, sorted by ID. */
   get serviceRecords(): OrderedMap<NodeService> {
     return this.#serviceRecords.now;
   }
@@ -129,12 +127,12 @@ export class LocalState {
     return this.#checkRecords.now;
   }
 
-  /** The ports that services have, as keys. */
+  /** The keys are the ports that services use. */
   get ports(): ReadonlyMap<number, unknown> {
     return this.#ports;
   }
 
-  /** IDs of the checks that belong to a service; of "" those of the node itself. */
+  /** Returns the check IDs of a service, or of the node itself for "". */
   checkIdsOf(serviceId: string): ReadonlySet<string> {
     return this.#checksOfService.get(serviceId) ?? noIds;
   }
@@ -145,7 +143,7 @@ export class LocalState {
     return () => this.#listeners.delete(callback);
   }
 
-  /** The same for changes that concern one service: its own, and those of the node's checks. */
+  /** Like {@link onChange}, but only for changes to one service, its checks and the node's checks. */
   onChangeOf(serviceId: string, callback: () => void): () => void {
     const listeners = this.#listenersOf.get(serviceId) ?? new Set();
     this.#listenersOf.set(serviceId, listeners.add(callback));
@@ -226,9 +224,9 @@ export class LocalState {
   }
 
   /**
-   * Records a check's result. A new status goes to the servers at once; a new output alone is stored here and goes
-   * later, because outputs change at every run and would keep every watcher awake. The first output of all goes at
-   * once, too: a check that begins critical would else hide for minutes why it is.
+   * Records a check result. A status change is synced at once. An output-only change is synced later, because output
+   * changes on every run and would constantly wake all blocking queries. The first output is also synced at once,
+   * because a check that starts as critical would otherwise show no reason for minutes.
    */
   updateCheck(id: string, status: string, output: string): void {
     const entry = this.#checks.get(id);
@@ -303,7 +301,7 @@ export class LocalState {
     this.dirtyChecks.add(id);
   }
 
-  /** Takes over what the catalog decides: tags with `EnableTagOverride`, and addresses that servers give. */
+  /** Adopts the fields that the catalog controls: tags with `EnableTagOverride`, and server-assigned addresses. */
   takeOver(id: string, decided: Partial<Pick<NodeService, 'Tags' | 'TaggedAddresses'>>): void {
     const entry = this.#services.get(id);
     if (!entry) return;
@@ -348,13 +346,13 @@ export class LocalState {
   }
 }
 
-/** Whether a reload has found in the files what stands there already: nobody need hear of it. */
+/** Whether a reload has read an unchanged definition, which requires no notification. */
 function isReadAgain<T extends { readonly origin: Origin }>(known: T | undefined, entry: T): boolean {
   if (known?.origin !== 'file') return false;
   return Object.entries(entry).every(([field, value]) => isDeepStrictEqual(known[field as keyof T], value));
 }
 
-/** Records that change, and what they are at a moment: a copy costs next to nothing (ordered-map.ts). */
+/** A mutable record map with cheap immutable snapshots (see ordered-map.ts). */
 class Records<T> {
   readonly #map = new OrderedMap<T>();
   #now: OrderedMap<T> | undefined;

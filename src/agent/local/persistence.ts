@@ -1,6 +1,6 @@
 /**
- * Registrations that must survive a restart, in Consul's own files and format, so that either program can take over the
- * other's data directory: `services/<md5>`, `checks/<md5>`, `checks/state/<md5>`.
+ * Persists registrations across restarts in `services/<md5>`, `checks/<md5>` and `checks/state/<md5>`. The format is
+ * Consul's, so that either program can use the other's data directory.
  */
 import { createHash } from 'node:crypto';
 import { encodeGoJson, parseGoJson } from '../../codec/index.ts';
@@ -31,19 +31,22 @@ export interface PersistedService extends PersistedToken {
 export interface PersistedCheck extends PersistedToken {
   readonly check: HealthCheck;
   readonly definition: CheckDefinition | undefined;
-  /** Of our registrator, which may do what the API may not; Consul passes the field over. */
+  /**
+   * Set for checks from the built-in registrator, which may register checks that the API may not. Consul ignores the
+   * field.
+   */
   readonly fromRegistrator?: true;
 }
 
-/** What a check said last. */
+/** The last result of a check. */
 export interface PersistedCheckState {
   readonly status: CheckStatus;
   readonly output: string;
-  /** Of a TTL check: wall time at which it expires unless it is updated, ms. Others say it until they run again. */
+  /** The wall time at which a TTL check expires, in ms. The result of other checks is valid until their next run. */
   readonly expiresAtMs: number | undefined;
 }
 
-/** What was registered is in force, but a restart would not bring it back (or bring back what was removed). */
+/** A registration or removal has taken effect, but it was not persisted and a restart would undo it. */
 export class PersistenceError extends Error {
   constructor(what: string, cause: unknown) {
     super(
@@ -67,9 +70,9 @@ export class Persistence {
   readonly #files: FileStore;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  /** The last operation under way on each path: two on one file keep the order in which they were asked for. */
+  /** The last pending operation for each path. Operations on one file run in the order of their requests. */
   readonly #pending = new Map<string, Promise<void>>();
-  /** Whether the last state of a check could not be saved: said once, not at every update. */
+  /** Whether the last write of a check state failed. The failure is logged once, not on every update. */
   #statesFail = false;
 
   constructor(dependencies: { readonly files: FileStore; readonly clock: Clock; readonly logger: Logger }) {
@@ -78,7 +81,7 @@ export class Persistence {
     this.#logger = dependencies.logger;
   }
 
-  /** @throws PersistenceError; the file is as it was. */
+  /** @throws PersistenceError, in which case the file is unchanged. */
   async saveService({ service, token }: PersistedService): Promise<void> {
     const { CreateIndex: _create, ModifyIndex: _modify, ...Service } = service;
     await this.#write(`services/${fileName(service.ID)}`, {
@@ -94,7 +97,7 @@ export class Persistence {
     await this.#remove(`services/${fileName(id)}`);
   }
 
-  /** @throws PersistenceError; the file is as it was. */
+  /** @throws PersistenceError, in which case the file is unchanged. */
   async saveCheck({ check, definition, token, fromRegistrator }: PersistedCheck): Promise<void> {
     const { CreateIndex: _create, ModifyIndex: _modify, ...Check } = check;
     await this.#write(`checks/${fileName(check.CheckID)}`, {
@@ -111,18 +114,18 @@ export class Persistence {
     await Promise.all([this.removeCheckRegistration(id), this.#remove(`checks/state/${fileName(id)}`)]);
   }
 
-  /** Of a check that a file defines now; what it said stays. @throws PersistenceError */
+  /** Removes a check that a configuration file now defines, but keeps its last result. @throws PersistenceError */
   async removeCheckRegistration(id: string): Promise<void> {
     await this.#remove(`checks/${fileName(id)}`);
   }
 
-  /** Where it cannot be saved it is done without. */
+  /** A write failure is logged and otherwise ignored. */
   async saveCheckState(id: string, state: PersistedCheckState): Promise<void> {
-    // 0 is for the others: Consul reads states of TTL checks only, and has none that expired in 1970.
+    // Checks without a TTL store 0. Consul reads only the states of TTL checks and treats 1970 as expired.
     const Expires = Math.floor((state.expiresAtMs ?? 0) / 1000);
     const path = `checks/state/${fileName(id)}`;
     const document = encodeGoJson({ CheckID: id, Output: state.output, Status: state.status, Expires });
-    // Rewritten at every update of a TTL check, and worth one TTL or interval at most: not synced.
+    // The file is not fsynced, because every TTL update rewrites it and it is valid for one TTL or interval at most.
     try {
       await this.#inOrder(path, () => this.#files.write(path, document, { sync: false }));
       this.#statesFail = false;
@@ -160,7 +163,7 @@ export class Persistence {
     });
   }
 
-  /** Persisted checks, critical as they are before anybody has looked; {@link checkStates} has what they said since. */
+  /** Returns the persisted checks with the initial status critical. {@link checkStates} has their last results. */
   async checks(): Promise<readonly PersistedCheck[]> {
     return this.#readAll('checks', (document) => {
       const Check = object(document['Check']);
@@ -190,7 +193,7 @@ export class Persistence {
     });
   }
 
-  /** What each check said last, by its id. A TTL check whose time is over says nothing. */
+  /** Returns the last result of each check by ID. Expired TTL results are omitted. */
   async checkStates(): Promise<Map<string, PersistedCheckState>> {
     const states = new Map<string, PersistedCheckState>();
     for (const name of await this.#list('checks/state')) {
@@ -231,14 +234,14 @@ export class Persistence {
     await this.#write(foreignServicesFile, { ServiceIDs: ids });
   }
 
-  /** Of a check that is no more, or says nothing yet. */
+  /** Removes the saved result of a check that was removed or has no result yet. */
   async removeCheckState(id: string): Promise<void> {
     await this.#remove(`checks/state/${fileName(id)}`).catch(() => undefined);
   }
 
   async #write(path: string, document: object): Promise<void> {
     const text = encodeGoJson(document);
-    // Synced: a registration that was answered must survive the host's power cut.
+    // The file is fsynced, because an acknowledged registration must survive a power failure.
     await this.#said('a registration could not be saved', path, () => this.#files.write(path, text, { sync: true }));
   }
 
@@ -286,7 +289,7 @@ export class Persistence {
         // Registrations hold no bigint: a long integer in a file was a float when it was written.
         found.push(decode(object(withFloats(parseGoJson(content)))));
       } catch (error) {
-        // One bad file must not keep the agent, or the other registrations, from starting.
+        // One corrupt file must not prevent the agent from starting or from loading the other registrations.
         this.#logger.error('unreadable registration skipped; delete the file, or register again', {
           file: path,
           error,
@@ -400,7 +403,7 @@ function checkDefinitionOf(document: Readonly<Record<string, unknown>>): CheckDe
     if (document[key]) definition[field] = Number(document[key]) / nanosecondsPerMs;
   }
   for (const [key, field] of Object.entries(others)) if (document[key]) definition[field] = document[key];
-  // Its default is true.
+  // The default is true, so an explicit false must be kept.
   if (document['H2PingUseTLS'] === false) definition.h2pingUseTls = false;
   return definition as CheckDefinition;
 }

@@ -1,6 +1,6 @@
 /**
- * Admits changes to the agent's own services and checks: ACL permissions first, then the script-check setting. The
- * registry calls it in the same turn in which it applies the change, so the owner of an ID cannot change in between.
+ * Authorizes changes to the agent's services and checks: ACL permissions first, then the script check setting. The
+ * registry calls it in the same tick in which it applies the change, so the owner of an ID cannot change in between.
  */
 import { AgentRequestError } from '../../http/index.ts';
 import {
@@ -81,7 +81,8 @@ export class RegistrationGuard {
   scriptRefusal(definition: CheckDefinition, origin: Origin): string | undefined {
     const type = checkTypeOf(definition);
     if (type !== 'script' && type !== 'docker') return undefined;
-    // The registrator's docker checks run inside the container that asks for them, with that container's rights only.
+    // The registrator's Docker checks run inside the container that defines them, with that container's privileges
+    // only.
     if (origin === 'registrator' && type === 'docker') return undefined;
     if (origin === 'file') return scriptRefusal(definition, this.#scripts.fromFiles);
     return this.#scripts.fromApi ? undefined : remoteScriptsDisabled;

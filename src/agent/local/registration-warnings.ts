@@ -1,6 +1,6 @@
 /**
- * What is odd about a service that is registered all the same, as Consul takes it: nobody will reach it, and the one who
- * registered it hears nothing. Each thing is said when it is new, not at every registration.
+ * Produces warnings for services that are accepted, as in Consul, but that clients will not be able to discover or
+ * reach. A warning is logged when the problem is new, not on every registration.
  */
 import { isIPv6 } from 'node:net';
 import type { LogFields } from '../../interfaces/index.ts';
@@ -13,7 +13,7 @@ export interface Advice {
 
 const portMax = 65_535;
 
-/** @param before the service of the same ID that it replaces. */
+/** @param before the replaced service with the same ID. */
 export function registrationAdvice(service: NodeService, before: NodeService | undefined): readonly Advice[] {
   const known = new Set(before === undefined ? [] : adviceOn(before).map(keyOf));
   return adviceOn(service).filter((advice) => !known.has(keyOf(advice)));
@@ -62,7 +62,7 @@ function adviceOn(service: NodeService): readonly Advice[] {
   return advice;
 }
 
-/** A URL, `host:port`, a path or a blank; the path of a Unix socket is one's own affair. */
+/** Detects a URL, `host:port`, a path or whitespace in an address. Unix socket paths are accepted. */
 function isMoreThanHost(address: string): boolean {
   if (address.startsWith('/') || address.startsWith('unix:') || isIPv6(address)) return false;
   return /[\s/:]/.test(address);

@@ -1,4 +1,4 @@
-/** The registrator's backend inside this agent: no HTTP, no copy, the registry itself. */
+/** The registrator backend for the local agent. It calls the registry directly, without HTTP. */
 import { AgentRequestError } from '../../http/index.ts';
 import { type CheckStatus, type ServiceDefinition, serviceMaintenanceCheckPrefix } from '../../model/index.ts';
 import type { HeldService, RegistrationBackend } from '../../registrator/index.ts';

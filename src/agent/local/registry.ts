@@ -1,7 +1,7 @@
 /**
- * The registry: services and checks come and go here, whoever asks (a file, the HTTP API, the registrator). One call
- * changes local state, starts or stops the checks, writes what must survive to disk and carries the change to the
- * servers, in that order; the first two are synchronous, so a reader never sees half a registration.
+ * Registers and deregisters services and checks for configuration files, the HTTP API and the registrator. Each call
+ * updates the local state, starts or stops the checks, persists the change and syncs it to the servers, in that order.
+ * The first two steps are synchronous, so a reader never sees a partial registration.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { CheckTypeError, type Checks } from '../../checks/index.ts';
@@ -41,7 +41,7 @@ import { RegistrationGuard, type ScriptPermissions } from './registration-guard.
 import { registrationAdvice } from './registration-warnings.ts';
 import { sidecarIdOf, sidecarOf } from './sidecar.ts';
 
-/** How often services that were critical for too long are looked for (ms). */
+/** The interval of the scan for services that have been critical for too long, in ms. */
 const reapIntervalMs = 30_000;
 /** The shortest `deregister_critical_service_after` (ms). */
 const reapAfterMinimumMs = 60_000;
@@ -66,7 +66,9 @@ interface RequestOptions {
 
 interface RegisterOptions extends RequestOptions {
   readonly replaceExistingChecks: boolean;
-  /** Which checks stay although they are replaced and not among the definition's own. */
+  /**
+   * Selects the checks that are kept despite `replaceExistingChecks`, although the definition does not contain them.
+   */
   readonly keepsCheck?: (checkId: string) => boolean;
 }
 
@@ -84,18 +86,20 @@ export class Registry {
   #foreignServiceIds: ReadonlySet<string> = new Set();
   #reaper: Timer | undefined;
   #stopped = false;
-  /** The last exchange of file definitions: two at once would leave parts of both. */
+  /** The latest replacement of the file definitions. They are serialized, because concurrent ones would mix. */
   #exchange: Promise<void> = Promise.resolve();
-  /** What checks said before the agent was restarted, until they are registered again; undefined before it is read. */
+  /**
+   * The check results from before the restart, until each check is registered again. Undefined before they are loaded.
+   */
   #remembered: Map<string, PersistedCheckState> | undefined;
-  /** Checks that have said something, now or before the restart. */
+  /** The checks that have reported a result, in this run or before the restart. */
   readonly #haveSpoken = new Set<string>();
 
   constructor(dependencies: {
     readonly state: LocalState;
     readonly checks: Checks;
     readonly antiEntropy: AntiEntropy;
-    /** undefined: nothing survives a restart (`-dev` without a data directory). */
+    /** If undefined, nothing survives a restart, as with `-dev` without a data directory. */
     readonly persistence: Persistence | undefined;
     readonly clock: Clock;
     readonly logger: Logger;
@@ -126,8 +130,9 @@ export class Registry {
   }
 
   /**
-   * Registers a service with its checks, replacing one of the same ID. Checks that exist keep status and output.
-   * @throws AgentRequestError for what the user can mend; nothing is changed then.
+   * Registers a service with its checks and replaces any service with the same ID. Existing checks keep their status
+   * and output.
+   * @throws AgentRequestError if the request is invalid, in which case nothing is changed.
    */
   async registerService(definition: ServiceDefinition, options: RegisterOptions): Promise<void> {
     const { origin, token, authorizer = null } = options;
@@ -148,8 +153,9 @@ export class Registry {
   }
 
   /**
-   * Waits until a change is on the disk and, whatever comes of that, told to the servers.
-   * @throws AgentRequestError when it is not on the disk. Not for the registrator: it finds out anew what runs.
+   * Waits until a change is persisted and then syncs it to the servers, even if the write failed.
+   * @throws AgentRequestError if the write failed, except for the registrator, which rediscovers containers after a
+   * restart.
    */
   async #saved(origin: Origin, work: Promise<unknown> | undefined): Promise<void> {
     const failure = await Promise.resolve(work).then(
@@ -163,7 +169,7 @@ export class Registry {
       : failure;
   }
 
-  /** The registrator does not wait for servers: its next container would wait with it. */
+  /** The registrator does not wait for the sync, because that would delay its next container. */
   async #told(origin: Origin): Promise<void> {
     if (origin === 'registrator') this.#antiEntropy.trigger();
     else await this.#antiEntropy.settled();
@@ -182,7 +188,7 @@ export class Registry {
     const dropped = [...state.checkIdsOf(service.ID)].filter(
       (id) => isDropped(id) && !checks.some(({ check }) => check.CheckID === id),
     );
-    // The registrator says such things of the container and its labels; a sidecar has its service's name.
+    // The registrator logs its own warnings about containers and labels. A sidecar would repeat those of its service.
     if (origin !== 'registrator' && service.LocallyRegisteredAsSidecar !== true) {
       for (const { message, fields } of registrationAdvice(service, state.services.get(service.ID)?.service)) {
         this.#logger.warn(message, fields);
@@ -211,7 +217,7 @@ export class Registry {
     const fromRegistrator = origin === 'registrator' ? ({ fromRegistrator: true } as const) : {};
     await Promise.all([
       persistence.saveCheck({ check, definition, token, ...fromRegistrator }),
-      // Without a state it comes back critical.
+      // Without a saved state, the check would be critical after a restart.
       isNew && definition.status !== undefined && definition.status !== 'critical' ? this.#saveState(id) : undefined,
     ]);
   }
@@ -288,7 +294,7 @@ export class Registry {
       const maintenance = { ...check, Node: this.#options.nodeName, Status: 'critical' };
       this.#state.setCheck({ check: maintenance, definition, token, origin });
     }
-    // Left are those of checks that nobody defines any more.
+    // The remaining states belong to checks that no longer exist.
     for (const id of this.#remembered?.keys() ?? []) await persistence.removeCheckState(id);
     this.#remembered = new Map();
   }
@@ -302,7 +308,7 @@ export class Registry {
     return known;
   }
 
-  /** Forgets a service at once; resolves when it is gone from the disk too. */
+  /** Removes a service synchronously and resolves when its files are deleted too. */
   async #dropService(id: string): Promise<void> {
     if (!this.#state.services.has(id)) return;
     const checkIds = [...this.#state.checkIdsOf(id)];
@@ -313,7 +319,7 @@ export class Registry {
     await Promise.all([persistence.removeService(id), ...checkIds.map((checkId) => persistence.removeCheck(checkId))]);
   }
 
-  /** @throws AgentRequestError; nothing is changed then. */
+  /** @throws AgentRequestError if the request is invalid, in which case nothing is changed. */
   async registerCheck(definition: CheckDefinition, options: RequestOptions): Promise<void> {
     const problem = checkDefinitionProblem(definition);
     if (problem !== null) throw new AgentRequestError(400, problem);
@@ -323,7 +329,7 @@ export class Registry {
     const given = checkRegistration(this.#options.nodeName, service, definition);
     this.#guard.admit({ checks: [given] }, origin, authorizer);
     if (serviceId !== '' && !service) throw new AgentRequestError(500, `ServiceID "${serviceId}" does not exist`);
-    // Sic: the peer knows no type of a check that a file defines by itself.
+    // Consul leaves the type empty for a standalone check from a configuration file.
     const check = options.origin === 'file' ? { ...given.check, Type: '' } : given.check;
     const registration = { ...given, check };
     const isNew = !this.#state.checks.has(check.CheckID);
@@ -423,7 +429,7 @@ export class Registry {
       ModifyIndex: 0,
     };
     this.#guard.admit({ checks: [{ check, definition: {} }] }, 'api', about.authorizer);
-    // Already so: nothing changes, not even the reason.
+    // If the mode is unchanged, the reason is not updated either.
     if (this.#state.checks.has(id) === enable) return;
     if (!enable) {
       await this.deregisterCheck(id);
@@ -434,8 +440,8 @@ export class Registry {
   }
 
   /**
-   * Exchanges what came from files for the given definitions. Everything is validated before anything is touched, so a
-   * bad file leaves the agent as it was (Consul's reload can lose all services half-way).
+   * Replaces the definitions from configuration files. Everything is validated first, so an invalid file leaves the
+   * agent unchanged. In Consul, a failed reload can lose all services.
    * @param nextStart the rules of the new configuration, under which the definitions must be valid too.
    * @throws AgentRequestError naming the definition.
    */
@@ -477,14 +483,14 @@ export class Registry {
     try {
       const keptChecks = new WideSet<string | undefined>();
       await visitInTurns(this.#clock, checks, ({ id, name }) => keptChecks.add(id || name));
-      // Nothing here waits for others, so thousands of definitions would be one long turn.
+      // These steps do no I/O, so thousands of definitions would otherwise block the event loop.
       const paced = pacer(this.#clock);
       for (const [id, { origin }] of this.#state.services) {
         if (origin === 'file' && !keptServices.has(id)) await tolerateDiskError(this.deregisterService(id));
         await paced();
       }
       for (const [id, { origin, check }] of this.#state.checks) {
-        // Checks that a service brought with it are exchanged with it below.
+        // Checks that are nested in a service are replaced together with it below.
         const isKept = keptServices.has(check.ServiceID) || keptChecks.has(id);
         if (origin === 'file' && !isKept) await tolerateDiskError(this.deregisterCheck(id));
         await paced();
@@ -492,7 +498,7 @@ export class Registry {
       const options = {
         replaceExistingChecks: true,
         origin: 'file',
-        // One that the API added, or that a file defines by itself, is no flap at each reload.
+        // Checks from the API and standalone checks from files are kept, so that they do not flap on each reload.
         keepsCheck: (id: string) => keptChecks.has(id) || this.#state.checks.get(id)?.origin !== 'file',
       } as const;
       for (const [index, service] of services.entries()) {
@@ -520,15 +526,15 @@ export class Registry {
       }
     } finally {
       this.#antiEntropy.resume();
-      // What is as it was is not sent again, and the servers may have lost it.
+      // Unchanged definitions are not sent again, so a full sync verifies that the servers still have them.
       void this.#antiEntropy.sendAndCompare();
     }
   }
 
   /**
-   * Who registers says what to look at, not how it is: a check that exists, or did before a restart, keeps what it said
-   * last. Else a dead instance would count as healthy until its next run. Only the registrator knows better: the status
-   * it gives is what the engine says now.
+   * Re-registering a check updates its definition and keeps its last result, even across a restart. Otherwise a dead
+   * instance would count as healthy until the next run. Only the registrator overrides the status, because it reports
+   * the engine's current state.
    */
   #setCheck({ check, definition }: CheckRegistration, token: string, origin: Origin): void {
     const id = check.CheckID;
@@ -538,7 +544,7 @@ export class Registry {
     const Status = ordered || (previous?.Status ?? restored?.status ?? check.Status);
     const Output = previous?.Output ?? restored?.output ?? check.Output;
     this.#state.setCheck({ check: { ...check, Status, Output }, definition, token, origin });
-    // Of a container that was started just now: it is to be found as soon as it answers.
+    // A container that has just started should become discoverable as soon as it responds.
     const isAwaited = isOfContainer(this.#state.services.get(check.ServiceID)?.service);
     this.#checks.add(id, definition, {
       status: Status,
@@ -553,7 +559,7 @@ export class Registry {
     this.#remembered ??= (await this.#persistence?.checkStates()) ?? new Map<string, PersistedCheckState>();
   }
 
-  /** What a check said before the restart; told once. */
+  /** Returns and removes the result that a check had before the restart. */
   #recall(id: string, definition: CheckDefinition): PersistedCheckState | undefined {
     const state = this.#remembered?.get(id);
     this.#remembered?.delete(id);
@@ -563,11 +569,11 @@ export class Registry {
     return state;
   }
 
-  /** Takes what a check says, from the checks. Works while every disk and server is gone. */
+  /** Records a check result. This works even if the disk and all servers are unavailable. */
   checkSays(id: string, status: CheckStatus, output: string): void {
     const before = this.#state.checks.get(id)?.check.Status;
     this.#state.updateCheck(id, status, output);
-    // Of a TTL check the one who updates it waits until it is on the disk.
+    // The state of a TTL check is saved by `updateTtlCheck`, whose caller waits for the write.
     if (before === undefined || this.#checks.ttlExpiresAt(id) !== undefined) return;
     const isFirst = !this.#haveSpoken.has(id);
     this.#haveSpoken.add(id);
@@ -607,7 +613,7 @@ async function tolerateDiskError(work: Promise<unknown> | undefined): Promise<vo
   }
 }
 
-/** Whoever registered it: a registrator in this agent, or one beside it. */
+/** Whether a registrator, built-in or standalone, registered the service for a container. */
 function isOfContainer(service: NodeService | undefined): boolean {
   return ownershipOf({ meta: service?.Meta ?? {} }) !== undefined;
 }

@@ -1,23 +1,22 @@
 /**
- * The sidecar proxy that a service may ask for with one line: a service of its own next to it, with a port from a
- * range, a check that something listens there and one that follows the service (Sidecar).
+ * Expands a `sidecar_service` definition into a separate proxy service. By default it gets a port from the sidecar
+ * range, a TCP check of its listener and an alias check of its service.
  */
 import { hostPort } from '../../lib/index.ts';
 import type { CheckDefinition, ServiceDefinition } from '../../model/index.ts';
 
-/** How often the sidecar's listener is tried (ms). */
+/** The interval of the sidecar's TCP check, in ms. */
 const listenerCheckIntervalMs = 10_000;
 const localServiceAddress = '127.0.0.1';
 
-/** The ID of a service's sidecar. */
 export function sidecarIdOf(serviceId: string): string {
   return `${serviceId}-sidecar-proxy`;
 }
 
 /**
- * The definition of the sidecar that `definition` asks for; undefined when it asks for none.
- * @param ports range and the ports already taken; `current` is what this sidecar has now, which it keeps.
- * @returns a text when no port is left.
+ * Returns the sidecar's definition, or undefined if the service has no sidecar.
+ * @param ports the port range and the ports in use. `current` is the port that this sidecar already has and keeps.
+ * @returns an error message if no port is free.
  */
 export function sidecarOf(
   definition: ServiceDefinition,

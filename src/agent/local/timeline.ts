@@ -1,48 +1,48 @@
 import type { Clock, EngineEvent } from '../../interfaces/index.ts';
 /**
- * What happened on this host, newest last: containers that started and ended, services that came, moved and went, checks
- * that turned, with what they said before and after. It answers "what changed just before?", so it holds the last hours
- * of a busy host and nothing more; it is gone with the process.
+ * Records recent events on this host: container starts and exits, service registrations, changes and removals, and
+ * check status changes with the output before and after. It helps to find out what changed before an incident, so it
+ * holds only the last few hours of a busy host and is not persisted.
  */
 import { Changes } from '../../lib/index.ts';
 import type { NodeService, TimelineEvent } from '../../model/index.ts';
 import { ownershipOf } from '../../registrator/index.ts';
 import type { LocalNews } from './local-state.ts';
 
-/** Events kept. With the longest outputs they take 8 MB, as they usually are less than half of one. */
+/** The number of stored events. They take 8 MB with the longest outputs, and usually less than 0.5 MB. */
 const eventsMax = 2_000;
-/** Of a check's output, characters: its first lines name the reason. */
+/** The number of stored characters of a check's output. The first lines usually contain the reason. */
 const outputMax = 1_000;
-/** Names of containers kept beyond their end, for what is said of their services afterwards. */
+/** The number of container names that are kept, so that later service events can name a container that has exited. */
 const namesMax = 1_000;
 
 export class Timeline {
   readonly #clock: Clock;
   readonly #changes = new Changes();
-  /** A ring: the event of index i stands at i modulo its length. */
+  /** A ring buffer that stores event i at position i modulo its length. */
   readonly #events: TimelineEvent[] = [];
   #last = 0;
-  /** Container id → name. */
+  /** The container names by ID. */
   readonly #names = new Map<string, string>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Rises with every event; never 0. */
+  /** Increases with every event and is never 0. */
   get index(): number {
     return this.#changes.index;
   }
 
-  /** Resolves when {@link index} is another than the given one; rejects at `signal`. */
+  /** Resolves when {@link index} differs from the given index. Rejects if `signal` aborts. */
   changed(index: number, signal: AbortSignal): Promise<void> {
     return this.#changes.after(index, signal);
   }
 
   /**
-   * Events, oldest first.
-   * @param filter.since only later ones, by wall time, ms
-   * @param filter.container only those of the container of this name and its services; "" = all
+   * Returns the matching events, oldest first.
+   * @param filter.since selects events after this wall time, in ms.
+   * @param filter.container selects the events of this container and its services, or all events if it is "".
    */
   read(filter: { readonly since: number; readonly container: string }): readonly TimelineEvent[] {
     const first = Math.max(1, this.#last - eventsMax + 1);
@@ -56,7 +56,7 @@ export class Timeline {
     return found;
   }
 
-  /** An event of the engine; what says nothing of a container's life is passed over. */
+  /** Records a container lifecycle event and ignores other engine events. */
   hearEngine({ Type: type, Action: action, Actor: { ID: id, Attributes: attributes } }: EngineEvent): void {
     if (type !== 'container') return;
     const kind = kinds.get(action);
@@ -107,11 +107,11 @@ export class Timeline {
     this.#changes.rise();
   }
 
-  /** The container behind a service that the registrator made. */
+  /** Returns the container name of a service that the registrator created. */
   #containerOf(service: NodeService): string {
     const owner = ownershipOf({ meta: service.Meta ?? {} });
     if (owner === undefined) return '';
-    // One that ran before this agent did is known by the ID of its service alone: host, container, port.
+    // For a container that started before the agent, the name comes from the service ID (`host:container:port`).
     return this.#names.get(owner.container) ?? service.ID.split(':')[1] ?? '';
   }
 }

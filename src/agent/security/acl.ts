@@ -1,4 +1,7 @@
-/** The agent's part in ACLs: its settings, its own tokens, and the rights of its master token over itself. */
+/**
+ * Derives the agent's ACL settings and tokens from the configuration, and grants the agent master token its
+ * permissions.
+ */
 import { type Config, ConfigError } from '../../config/index.ts';
 import type { AgentAcl } from '../../http/index.ts';
 import { Authorizer, downPolicies, type RemoteAclSettings, type ServerOptions } from '../../server/index.ts';
@@ -13,7 +16,7 @@ export function aclOptions({ acl }: Config): NonNullable<ServerOptions['acl']> {
   };
 }
 
-/** The same for an agent that asks servers. @throws ConfigError for an unknown `down_policy`. */
+/** Returns the settings for resolving tokens on remote servers. @throws ConfigError for an unknown `down_policy`. */
 export function remoteAclSettings({ acl }: Config): RemoteAclSettings {
   const downPolicy = downPolicies.find((policy) => policy === acl.downPolicy);
   if (downPolicy === undefined) {
@@ -31,7 +34,7 @@ export function remoteAclSettings({ acl }: Config): RemoteAclSettings {
   };
 }
 
-/** Whether servers refuse for want of rights: somebody has to give the token more, or another one. */
+/** Whether the servers rejected a request because of ACLs, which an operator has to fix. */
 export function isBlocked({ message }: Error): boolean {
   return message.includes('Permission denied') || message.includes('ACL not found');
 }
@@ -52,11 +55,11 @@ export function agentAcl(parts: {
   readonly defaultAllows: boolean;
   readonly nodeName: string;
   readonly tokens: AgentTokens;
-  /** A server itself, or what asks the servers. */
+  /** The token resolver of the server or client role. */
   readonly server: { resolveToken(secret: string): Authorizer | null | Promise<Authorizer | null> };
 }): AgentAcl {
   const { enabled, defaultAllows, nodeName, tokens, server } = parts;
-  // For emergencies, when no server can say what a token may: this agent, and nothing else.
+  // The agent master token is for outages in which no server can resolve tokens. It can write only to this agent.
   const master = new Authorizer(
     [
       {

@@ -1,7 +1,7 @@
 /**
- * A client agent's certificate, signed by the servers (`auto_encrypt.tls`). Before gossip begins the agent asks one of
- * the servers that it is to join, over TLS without a certificate of its own; what it gets is its identity for all later
- * connections, and is replaced long before it ends.
+ * Obtains and renews a client agent's certificate from the servers (`auto_encrypt.tls`). Before gossip starts, the
+ * agent requests it from one of its join addresses, over TLS without a client certificate. The certificate is used for
+ * all later connections and is renewed well before it expires.
  */
 import { generateKeyPairSync } from 'node:crypto';
 import { makeCertificateRequest } from '../../codec/index.ts';
@@ -18,15 +18,15 @@ import { type AutoEncryptReply, type CARoot, type IssuedCert, type NamedCaller, 
 import { callOnce, createRpcDialer, insecureMethods, selectors } from '../../rpc/index.ts';
 import { serverNameOf } from './server-name.ts';
 
-/** Pause after all servers have failed, ms; doubles up to the longest. */
+/** The backoff after all servers have failed, in ms. It doubles up to the maximum. */
 const firstPauseMs = 1_000;
 const longestPauseMs = 60_000;
-/** A certificate is replaced when this part of its life is over. */
+/** A certificate is renewed after this fraction of its lifetime. */
 const renewAfter = 0.7;
-/** Between two attempts to renew, ms. */
+/** The minimum delay between two renewal attempts, in ms. */
 const renewalRetryMs = 30_000;
 
-/** The agent does not know the servers' trust domain yet; they put in their own. */
+/** A placeholder for the trust domain, which the agent does not know yet. The servers replace it. */
 const unknownTrustDomain = 'unknown';
 const loopback = ['127.0.0.1', '::1'];
 
@@ -34,11 +34,11 @@ export interface AutoEncryptOptions {
   readonly nodeName: string;
   readonly datacenter: string;
   readonly dnsNames: readonly string[];
-  /** `auto_encrypt.ip_san`; what is no address is left out, with a warning. */
+  /** `auto_encrypt.ip_san`. Invalid addresses are omitted with a warning. */
   readonly ipAddresses: readonly string[];
-  /** Addresses of servers to ask. */
+  /** Returns the addresses of the servers to try. */
   readonly servers: () => Promise<readonly string[]>;
-  /** Asks one server to sign, over TLS without a certificate of ours. */
+  /** Sends the signing request to one server, over TLS without a client certificate. */
   readonly sign: (address: string, request: CertificateWish, signal: AbortSignal) => Promise<AutoEncryptReply>;
   readonly token: () => string;
   readonly clock: Clock;
@@ -54,7 +54,7 @@ export interface CertificateWish {
 }
 
 export interface AutoEncryptIdentity {
-  /** PEM texts, all in one. */
+  /** The concatenated PEM certificates. */
   readonly ca: string;
   readonly cert: string;
   readonly key: string;
@@ -66,7 +66,7 @@ export class AutoEncrypt {
   readonly #ipAddresses: readonly string[];
   #identity: AutoEncryptIdentity | undefined;
   #verifyServerHostname = false;
-  /** PEM of the authorities that the servers were given by hand. */
+  /** The CA certificates that are configured manually on the servers, as PEM. */
   #manualRoots: readonly string[] = [];
   #validity = { fromMs: 0, toMs: 0 };
 
@@ -79,17 +79,17 @@ export class AutoEncrypt {
     });
   }
 
-  /** undefined until {@link obtain} has come through. */
+  /** Undefined until {@link obtain} has succeeded. */
   get identity(): AutoEncryptIdentity | undefined {
     return this.#identity;
   }
 
-  /** Whether servers must prove that they are servers, as they said. */
+  /** Whether the servers require `verify_server_hostname`, according to their response. */
   get verifyServerHostname(): boolean {
     return this.#verifyServerHostname;
   }
 
-  /** Asks server after server until one has signed; ends early only by {@link stop}. */
+  /** Tries the servers repeatedly until one signs the certificate or {@link stop} is called. */
   async obtain(): Promise<void> {
     const { clock, random, logger } = this.#options;
     const { signal } = this.#stop;
@@ -105,7 +105,7 @@ export class AutoEncrypt {
     }
   }
 
-  /** Replaces the certificate before it ends, until {@link stop}. */
+  /** Renews the certificate before each expiry, until {@link stop} is called. */
   async keep(caller: NamedCaller): Promise<void> {
     const { clock, logger } = this.#options;
     const { signal } = this.#stop;
@@ -190,8 +190,8 @@ export class AutoEncrypt {
 }
 
 /**
- * What {@link AutoEncryptOptions.sign} is over a network: one connection, one call.
- * @param ports.tls verifies servers by the authorities that were configured.
+ * Implements {@link AutoEncryptOptions.sign} with one connection for each call.
+ * @param deps.tls verifies servers against the configured CAs.
  */
 export function signByServers(
   config: Config,
@@ -202,7 +202,7 @@ export function signByServers(
     network: ports.streams,
     tls: {
       client: ports.tls,
-      // Without an authority there is nothing to verify by: the first server to answer is believed.
+      // Without a configured CA, the first server that responds is trusted.
       verify: tls.caFile !== '' || tls.caPath !== '',
       serverName: (dc) => (tls.verifyServerHostname ? serverNameOf(config, dc) : null),
     },

@@ -1,6 +1,6 @@
 /**
- * Decides whether a TLS peer may speak Raft. The handshake does not settle that: it also accepts the certificates of
- * clients and, with `auto_encrypt`, everything that the mesh CA has signed.
+ * Decides whether a TLS peer may use the Raft protocol. The handshake is not sufficient, because it also accepts client
+ * certificates and, with `auto_encrypt`, every certificate that the mesh CA has signed.
  */
 import { X509Certificate } from 'node:crypto';
 import { checkServerIdentity } from 'node:tls';

@@ -1,4 +1,4 @@
-/** The agent's certificates: read at the start and again at each reload. */
+/** Reads and validates the agent's certificates, at start-up and on each reload. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
@@ -6,16 +6,17 @@ import { decodeText, TextError } from '../../codec/index.ts';
 import { type Config, ConfigError } from '../../config/index.ts';
 
 export interface TlsFiles {
-  /** PEM texts; empty = none. */
+  /** The CA certificates as PEM, if any. */
   readonly ca: readonly string[];
-  /** "" = none. */
+  /** Empty if no certificate is configured. */
   readonly cert: string;
   readonly key: string;
 }
 
 /**
- * Reads what the settings name.
- * @throws ConfigError for files that cannot be read, half a pair, and demands that the files cannot meet.
+ * Reads the configured certificate files.
+ * @throws ConfigError if a file is unreadable, only one of certificate and key is set, or a `verify_*` setting lacks
+ * its files.
  */
 export function readTlsFiles({ tls }: Config): TlsFiles {
   const { caFile, caPath, certFile, keyFile } = tls;
@@ -76,7 +77,7 @@ function filesIn(directory: string): readonly string[] {
 const certificate = /-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----/;
 const key = /-----BEGIN (?:[A-Z0-9]+ )*PRIVATE KEY-----/;
 
-/** What else than the wanted PEM people have in such files, and the command that makes it. */
+/** Describes what is wrong with a file that lacks the expected PEM block, with a command to fix it where possible. */
 function problemOf(setting: 'ca_file' | 'cert_file' | 'key_file', path: string, text: string): string | undefined {
   if (setting !== 'key_file') {
     if (certificate.test(text)) return undefined;
@@ -92,7 +93,7 @@ function problemOf(setting: 'ca_file' | 'cert_file' | 'key_file', path: string, 
 function read(setting: string, path: string): string {
   try {
     const bytes = readFileSync(path);
-    // A sequence of ASN.1: binary, as Windows exports certificates.
+    // An ASN.1 sequence indicates a binary file, which is how Windows exports certificates.
     if (bytes[0] !== 0x30 || bytes[1]! < 0x80) return decodeText(bytes);
   } catch (error) {
     throw new ConfigError(`${setting}: ${error instanceof TextError ? `${path}: ` : ''}${(error as Error).message}`);

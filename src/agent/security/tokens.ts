@@ -1,7 +1,7 @@
 /**
- * The agent's own tokens: for requests that bring none, for what the agent writes about its node, for itself while no
- * server answers, for DNS, for definitions of files. They come from the configuration and can be exchanged over the
- * API; what was exchanged may outlast a restart, and then wins.
+ * Stores the agent's own tokens: default, agent, agent master, replication, DNS and file registration. They come from
+ * the configuration and can be replaced through the API. Replaced tokens can be persisted, and then take precedence
+ * after a restart.
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { encodeGoJson, parseGoJson } from '../../codec/index.ts';
@@ -28,7 +28,7 @@ export class AgentTokens {
 
   constructor(dependencies: {
     readonly configured: AgentTokenSet;
-    /** Where exchanged tokens are kept; undefined: they are forgotten at the end. */
+    /** The store for tokens that were set through the API. If undefined, they are not persisted. */
     readonly files: FileStore | undefined;
     readonly logger: Logger;
     readonly onChange?: () => void;
@@ -39,7 +39,7 @@ export class AgentTokens {
     this.#onChange = dependencies.onChange ?? (() => undefined);
   }
 
-  /** Reads what was exchanged before a restart. */
+  /** Loads the tokens that were set through the API before a restart. */
   async load(): Promise<void> {
     let saved: unknown;
     try {
@@ -62,38 +62,38 @@ export class AgentTokens {
     }
   }
 
-  /** Takes a reloaded configuration's tokens; exchanged ones stay. */
+  /** Applies the tokens of a reloaded configuration. Tokens that were set through the API are kept. */
   configure(tokens: AgentTokenSet): void {
     this.#configured = tokens;
     this.#onChange();
   }
 
-  /** What requests without a token are made with. */
+  /** The token for requests that have none. */
   get user(): string {
     return this.#token('default');
   }
 
-  /** What the agent makes its own calls with. */
+  /** The token for the agent's own RPCs. */
   get agent(): string {
     return this.#token('agent') || this.user;
   }
 
-  /** What servers copy the primary datacenter's ACLs, config entries and intentions with. */
+  /** The token with which servers replicate ACLs, config entries and intentions from the primary datacenter. */
   get replication(): string {
     return this.#token('replication');
   }
 
-  /** What DNS asks with. */
+  /** The token for DNS lookups. */
   get dns(): string {
     return this.#token('dns') || this.user;
   }
 
-  /** What services and checks of files that name no token are registered with. */
+  /** The token for services and checks in configuration files that have none. */
   get files(): string {
     return this.#token('config_file_service_registration') || this.user;
   }
 
-  /** All that are set. */
+  /** All tokens that are set. */
   get secrets(): readonly string[] {
     return agentTokenNames.map((name) => this.#token(name)).filter((secret) => secret !== '');
   }
@@ -103,7 +103,7 @@ export class AgentTokens {
     return secret !== '' && expected !== '' && isSameSecret(secret, expected);
   }
 
-  /** Resolves when the token will outlast a restart, if it shall. */
+  /** Resolves when the token is saved, if persistence is enabled. */
   async set(name: AgentTokenName, secret: string): Promise<void> {
     this.#exchanged[name] = secret;
     this.#onChange();

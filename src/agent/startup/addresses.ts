@@ -1,6 +1,6 @@
 /**
- * The two addresses of an agent: its own, which the pool, the catalog and DNS name, and that of what its host publishes,
- * which services get. Outside a container they are one.
+ * Determines the agent's two addresses. The node address appears in gossip, the catalog and DNS. The host address is
+ * where published ports are reachable, and services are registered with it. Outside a container the two are equal.
  */
 import type { Config } from '../../config/index.ts';
 import {
@@ -23,13 +23,13 @@ export interface Addresses {
   readonly facts: EnvironmentFacts;
   readonly nodeAddress: string;
   readonly advertise: AdvertiseDecision;
-  /** Where what the host publishes is reached; its first answer may be missing until it has been started. */
+  /** The address of published ports. It may be unknown until the watch has been started. */
   readonly hostAddress: HostAddressWatch;
 }
 
 /**
- * Asks what is around us, as far as the configuration leaves it open.
- * @throws Error when this agent has no address, with what to set
+ * Probes the environment for the addresses that the configuration does not set.
+ * @throws Error naming the setting to use if no address is found.
  */
 export async function findAddresses(config: Config, probes: ProbePorts, logger: Logger): Promise<Addresses> {
   const { bind, advertise: advertiseAddr } = config.addresses;
@@ -57,7 +57,7 @@ export async function findAddresses(config: Config, probes: ProbePorts, logger: 
   return { facts, nodeAddress: advertise.address, advertise, hostAddress };
 }
 
-/** Whether any service is registered with the host's address: containers with the host's network are, whatever is set. */
+/** Whether any service needs the host address. With `internal`, containers in the host network still need it. */
 export function usesHostAddress({ registrator }: Config): boolean {
   return registrator.enabled !== false && (registrator.ip === '' || registrator.internal);
 }
@@ -67,7 +67,7 @@ export function registersPorts({ registrator }: Config): boolean {
   return registrator.enabled !== false && registrator.ip === '' && !registrator.internal;
 }
 
-/** For the banner: the address that services of containers get; undefined where none are registered. */
+/** Describes the address of container services for the banner. Returns undefined if the registrator is disabled. */
 export function describeServiceAddress({ registrator }: Config, hostAddress: HostAddressDecision): string | undefined {
   if (registrator.enabled === false) return undefined;
   if (registrator.internal) return "the containers' own (registrator: internal)";

@@ -1,4 +1,4 @@
-/** What the agent says before its log: who it is and where it listens. */
+/** Formats the start-up banner with the agent's identity and listen addresses. */
 export interface BannerFacts {
   readonly version: string;
   readonly nodeId: string;
@@ -17,7 +17,7 @@ export interface BannerFacts {
   };
   /** Address of this node in the gossip pool, the catalog and DNS. */
   readonly clusterAddress: string;
-  /** Address that services of containers get, and why; undefined where none are registered. */
+  /** The address of container services and its source, or undefined if the registrator is disabled. */
   readonly serviceAddress: string | undefined;
   readonly gossipEncrypted: boolean;
   readonly tlsOutgoing: boolean;

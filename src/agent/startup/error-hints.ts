@@ -1,7 +1,7 @@
-/** What to do about an error that ended a start, where the error itself does not say it. */
+/** Suggests a fix for start-up errors whose messages do not contain one. */
 import type { Config } from '../../config/index.ts';
 
-/** Below it a port takes a right of its own. */
+/** Binding a port below this number requires privileges. */
 const firstFreePort = 1024;
 
 const flagOfPort = {

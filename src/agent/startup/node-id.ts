@@ -1,6 +1,6 @@
 /**
- * The node's ID: given, remembered in the data directory, or made up. It tells servers that a node which changed its
- * address or name is still the same one.
+ * Determines the node ID, which is configured, read from the data directory or generated. Servers use it to recognize a
+ * node whose address or name has changed.
  */
 import { createHash } from 'node:crypto';
 import type { FileStore, Random } from '../../interfaces/index.ts';
@@ -9,16 +9,16 @@ const fileName = 'node-id';
 const uuidPattern = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/;
 const uuidLength = 36;
 
-/** Why `id` (lower case) is no UUID, in Go's words; undefined when it is one. */
+/** Returns Go's error message if the lower-case `id` is not a UUID, and otherwise undefined. */
 function problemOf(id: string): string | undefined {
   if (id.length !== uuidLength) return 'uuid string is wrong length';
   return uuidPattern.test(id) ? undefined : 'uuid is improperly formatted';
 }
 
 /**
- * @param given `node_id` of the configuration, "" for none; never written to disk.
- * @param files the data directory; undefined in dev mode, where every start makes a new ID.
- * @param hostId the machine's UUID, to make the ID from (`disable_host_node_id=false`); undefined makes one up.
+ * @param given the configured `node_id`, or "" for none. It is never written to disk.
+ * @param files the data directory. It is undefined in dev mode, where every start generates a new ID.
+ * @param hostId the machine UUID to derive the ID from (`disable_host_node_id=false`). If undefined, the ID is random.
  * @throws Error `failed to setup node ID: …`
  */
 export async function resolveNodeId(
@@ -48,7 +48,7 @@ export async function resolveNodeId(
   return id;
 }
 
-/** Machines of one batch have UUIDs that differ little; hashed, as the peer does it, their IDs do not look alike. */
+/** Hashes the UUID like Consul, because machines from one batch have very similar UUIDs. */
 function distributed(hostId: string): string {
   const digits = createHash('sha512').update(hostId).digest('hex');
   return [

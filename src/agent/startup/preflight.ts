@@ -1,4 +1,4 @@
-/** What a start would refuse although the configuration can be read, for who wants to know before. */
+/** Checks whether the agent would start with a configuration that parses correctly, without starting it. */
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -54,7 +54,7 @@ export function requireStartableSettings(config: Config): void {
 function requireKey(encrypt: string): void {
   if (encrypt === '') return;
   try {
-    // A keyring knows how long keys are.
+    // The keyring constructor validates the key length.
     void new Keyring([decodeGoBase64(encrypt)]);
   } catch (error) {
     if (!(error instanceof KeyringError)) throw error;

@@ -1,4 +1,4 @@
-/** Says once, when the first member from another host comes, what it cannot reach here and which setting mends that. */
+/** Warns once, when the first member from another host joins, if that member cannot reach this host's addresses. */
 import { poolReachWarning } from '../../environment/index.ts';
 import type { MemberEvent } from '../../gossip/index.ts';
 import type { Logger } from '../../interfaces/index.ts';
@@ -17,12 +17,12 @@ export class PoolReach {
     this.#logger = logger;
   }
 
-  /** Called inside gossip's step: cheap, and never throws. */
+  /** Gossip calls this synchronously, so it must be cheap and must not throw. */
   membersChanged({ type, members }: MemberEvent): void {
     if (type === 'member-join') this.look(members.map(({ Addr }) => Addr));
   }
 
-  /** @param members addresses of members, those already looked at too when an address of ours has changed */
+  /** @param members the addresses of the new members, or of all members after a local address has changed. */
   look(members: readonly string[]): void {
     if (this.#isSaid) return;
     const { facts, advertise, hostAddress } = this.#addresses;

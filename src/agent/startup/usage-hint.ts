@@ -1,13 +1,13 @@
-/** The line that ends a start: the page and the command that show what runs here. */
+/** Builds the last start-up line, which names the UI URL and the command that list the services of this host. */
 import type { Config } from '../../config/index.ts';
 import { httpListeners } from '../component-options.ts';
 
-/** Where commands ask when nothing else is said. */
+/** The CLI's default API address. */
 const commandsAsk = 'http://127.0.0.1:8500';
 
 /**
- * @param served where HTTP is served, in the order of {@link httpListeners}.
- * @returns undefined where nobody can ask.
+ * @param served the bound HTTP addresses, in the order of {@link httpListeners}.
+ * @returns undefined if there is no HTTP listener.
  */
 export function whereToLook(config: Config, served: readonly string[]): string | undefined {
   const doors = httpListeners(config).flatMap((listener, index) => {
@@ -24,7 +24,7 @@ export function whereToLook(config: Config, served: readonly string[]): string |
   return `    What runs here: ${hasPage ? `${door.url}${ui.contentPath} or ` : ''}${command}`;
 }
 
-/** An address that means all of them is asked at the loopback one. */
+/** Replaces a wildcard address with the loopback address. */
 function fromHere(address: string): string {
   return address.replace(/^0\.0\.0\.0:/, '127.0.0.1:').replace(/^\[::\]:/, '[::1]:');
 }
