@@ -1,33 +1,33 @@
 import type { Clock, Timer } from '../interfaces/index.ts';
 /**
- * Alias checks: as healthy as another service. Looked at are the checks of that service and all node-level checks of
- * its node; the first critical wins, else the last warning. Evaluated again on every change and every minute. It leaves
- * itself out, and a node-level alias all node-level aliases: with the peer such a one sees itself, starts critical and
- * stays so for ever.
+ * An alias check mirrors the health of another service. It evaluates that service's checks and the node-level checks of
+ * its node: the first critical check wins, otherwise the last warning. It is evaluated on every change and once a
+ * minute. An alias ignores itself, and a node-level alias ignores all node-level aliases. In Consul, such a check sees
+ * its own initial critical status and never recovers.
  */
 import type { CheckStatus, HealthCheck } from '../model/index.ts';
 
-/** Without any change it is looked at again after this, ms. */
+/** The evaluation interval while nothing changes, in ms. */
 const lookAgainMs = 60_000;
 
 export type AliasedCheck = Pick<HealthCheck, 'CheckID' | 'Name' | 'Status' | 'Output' | 'ServiceID' | 'Type'>;
 
-/** What is known about the services and checks of one node. */
+/** The services and checks of one node. */
 export interface AliasView {
   hasService(serviceId: string): boolean;
-  /** At least those of the service and of the node itself. */
+  /** Returns at least the checks of the service and of the node itself. */
   checks(serviceId: string): Iterable<AliasedCheck>;
 }
 
-/** Where alias checks look. */
+/** The data source of alias checks. */
 export interface AliasSource {
-  /** This agent's own services and checks, now. */
+  /** Returns this agent's current services and checks. */
   local(): AliasView;
   /** Calls back after every local change that concerns the service or the node, until the returned function is called. */
   onLocalChange(serviceId: string, callback: () => void): () => void;
   /**
-   * Follows a node in the catalog (a blocking query): calls back with every answer, null when there is no such node,
-   * until the returned function is called.
+   * Watches a catalog node with blocking queries until the returned function is called. The callback gets each result,
+   * or null if the node does not exist.
    */
   watchNode(node: string, onView: (view: AliasView | null) => void): () => void;
 }
@@ -36,13 +36,13 @@ export interface AliasTarget {
   readonly checkId: string;
   /** The service the alias check itself belongs to; "" makes it a node-level check. */
   readonly ownServiceId: string;
-  /** "" is the own node. */
+  /** The target node, or "" for the local node. */
   readonly node: string;
-  /** "" is the node alone. */
+  /** The target service, or "" to alias only the node. */
   readonly serviceId: string;
 }
 
-/** The verdict, as a pure function of what is known. */
+/** Computes the status of an alias check. */
 export function judgeAlias(target: AliasTarget, view: AliasView | null): { status: CheckStatus; output: string } {
   const { serviceId, node } = target;
   if (view === null) return { status: 'critical', output: `Node ${node} could not be found in the catalog` };
@@ -107,7 +107,7 @@ export class AliasCheck {
     this.#soon?.cancel();
   }
 
-  /** Not at once: our own report is a local change too, and many changes come together. */
+  /** Defers the evaluation, because changes come in bursts and the check's own result is a local change too. */
   #lookSoon(): void {
     this.#soon ??= this.#clock.after(0, () => {
       this.#soon = undefined;
@@ -120,7 +120,7 @@ export class AliasCheck {
     this.#timer = this.#clock.after(lookAgainMs, () => this.#look());
     if (this.#view === undefined) return;
     const { status, output: whole } = judgeAlias(this.#target, this.#view);
-    // Two aliases of each other quote each other; without a limit their outputs would grow for ever.
+    // Two checks that alias each other quote each other's output, which would grow without this limit.
     const output = Buffer.from(whole, 'utf8').subarray(0, this.#outputBytesMax).toString('utf8');
     if (this.#last?.status === status && this.#last.output === output) return;
     this.#last = { status, output };

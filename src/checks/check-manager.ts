@@ -1,6 +1,6 @@
 /**
- * All checks of this agent: each definition becomes a TTL timer, an alias, or a runner on its schedule. Statuses go out
- * through one callback; who stores and spreads them is not known here.
+ * Runs the checks of this agent. Each definition becomes a TTL timer, an alias check or a scheduled runner. All results
+ * are passed to one callback.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock, DockerEngine, Logger, Metrics, ProcessRunner, Random } from '../interfaces/index.ts';
@@ -27,14 +27,14 @@ import { Thresholds } from './thresholds.ts';
 import { TtlCheck } from './ttl.ts';
 
 /**
- * Runs at a time, for each type. An exec is three requests and a process in a container, about 50 ms of an engine's
- * time; 64 keep an engine busy, and 200 containers that start together wait for their turn.
+ * The limit of concurrent runs for each check type. A Docker exec takes three requests, one process and about 50 ms of
+ * engine time. 64 runs keep an engine busy, so the checks of 200 containers that start together are queued.
  */
 export const runsMaxPerType = 64;
 
 /**
- * A stop waits so long for commands to be ended, ms. Then they are left: an engine that hangs must not keep the agent
- * from going, whose own supervisor gives it a few seconds.
+ * How long a stop waits for running commands to end, in ms. A hung engine must not block the agent's shutdown, because
+ * a supervisor allows only a few seconds for it.
  */
 const stopWaitMs = 1_500;
 
@@ -57,43 +57,45 @@ export interface ChecksDeps {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly processRunner: ProcessRunner;
-  /** Asked at each run: the engine may be configured later, or not at all. */
+  /** Called on each run, because the engine may be configured later or not at all. */
   readonly docker: () => DockerEngine | undefined;
   readonly aliasSource: AliasSource;
   readonly options?: ChecksOptions;
-  /** Called for every result that counts, also when it equals the one before. */
+  /** Called for every result that meets the thresholds, even if it equals the previous one. */
   readonly onStatus: (checkId: string, status: CheckStatus, output: string) => void;
 }
 
-/** What a check starts with. */
+/** The state that a check starts with. */
 export interface InitialState {
   readonly status: string;
   readonly output: string;
-  /** For a TTL check that was persisted: when it was to expire, wall ms ({@link Checks.ttlExpiresAt}). */
+  /** The expiry of a restored TTL check, as wall time in ms ({@link Checks.ttlExpiresAt}). */
   readonly ttlExpiresAtMs?: number;
-  /** The status is what its runs before a restart came to: it goes on from there, and soon looks whether that holds. */
+  /**
+   * Whether the status is from before a restart. The check continues from that status and runs at once to verify it.
+   */
   readonly restored?: boolean;
-  /** Somebody waits for what it says: it runs at once, and not at a random moment of its interval. */
+  /** Whether the check runs immediately instead of after a random part of its interval. */
   readonly isAwaited?: boolean;
 }
 
 export interface Checks {
   /**
-   * Starts a check. The same id with an equal definition changes nothing (no timer starts anew); with another
-   * definition it replaces the old one. A definition without a type (maintenance) never runs.
+   * Starts a check. If the ID exists with an equal definition, nothing changes and no timer restarts. A different
+   * definition replaces the old one. A definition without a type (maintenance) never runs.
    */
   add(checkId: string, definition: CheckDefinition, initial: InitialState): void;
-  /** Ends a check and a run under way; an unknown id is fine. */
+  /** Stops a check and aborts its current run. An unknown ID is ignored. */
   remove(checkId: string): void;
-  /** @throws CheckTypeError when there is no such check or it is no TTL check. */
+  /** @throws CheckTypeError if the check does not exist or is not a TTL check. */
   updateTtl(checkId: string, status: CheckStatus, output: string): void;
-  /** When a TTL check expires unless it is updated, wall ms; undefined for others. */
+  /** Returns the expiry of a TTL check as wall time in ms, or undefined for other checks. */
   ttlExpiresAt(checkId: string): number | undefined;
-  /** Ends everything; settles when no run is left, or after 1.5 s, and says so. */
+  /** Stops all checks. Resolves when all runs have ended, or after 1.5 s with a warning. */
   stop(): Promise<void>;
 }
 
-/** The check is not of the type the call needs; the text is Consul's. */
+/** The check has the wrong type for the call. The message matches Consul's. */
 export class CheckTypeError extends Error {
   constructor(message: string) {
     super(message);
@@ -116,7 +118,7 @@ class CheckSet implements Checks {
   readonly #checks = new Map<string, { readonly definition: CheckDefinition; readonly running: Running }>();
   readonly #limiters = new Map<string, Limiter>();
   readonly #tls: CheckTls;
-  /** Runs of removed checks that are not over yet. */
+  /** The unfinished runs of removed checks. */
   readonly #ending = new Set<Promise<void>>();
 
   constructor(deps: ChecksDeps) {
@@ -187,7 +189,7 @@ class CheckSet implements Checks {
       const { ttlExpiresAtMs, output: lastOutput } = initial;
       const restored = ttlExpiresAtMs === undefined ? {} : { expiresAtWallMs: ttlExpiresAtMs };
       const ttlMs = definition.ttlMs ?? 0;
-      // What is first said of a container that was just started is seldom more than that it is not ready yet.
+      // The first report for a newly started container usually means only that it is not ready yet.
       let isEarly = initial.isAwaited === true;
       const onReport = (status: CheckStatus, output: string): void => {
         take(status, output, isEarly);
@@ -315,7 +317,7 @@ function timeoutMsOf(type: string, { timeoutMs = 0 }: CheckDefinition): number {
   return type === 'script' || type === 'os_service' ? scriptTimeoutMsDefault : networkTimeoutMsDefault;
 }
 
-/** The parts of a definition that change how a check runs; fields that are undefined do not differ from absent ones. */
+/** Returns the fields that affect how a check runs. Undefined fields are dropped, so that they equal absent ones. */
 function meaningOf(definition: CheckDefinition): Record<string, unknown> {
   const { name: _name, notes: _notes, token: _token, status: _status, ...rest } = definition;
   return Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined));

@@ -1,7 +1,6 @@
 /**
- * At most so many runs at a time, first come first served: two hundred containers that start together must not become
- * two hundred simultaneous execs. Each type of check has its own, so that hanging ones of one type do not starve the
- * others.
+ * Limits concurrent runs with a FIFO queue, so that 200 containers that start together do not cause 200 simultaneous
+ * execs. Each check type has its own limiter, so that hung checks of one type do not starve the others.
  */
 export class Limiter {
   readonly #runsMax: number;
@@ -12,14 +11,14 @@ export class Limiter {
     this.#runsMax = runsMax;
   }
 
-  /** Runs `task` when its turn has come. */
+  /** Runs `task` when a slot is free. */
   async run<T>(task: () => Promise<T>): Promise<T> {
     if (this.#running >= this.#runsMax) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     else this.#running++;
     try {
       return await task();
     } finally {
-      // The place is handed over, so nobody who comes later can take it in between.
+      // The slot passes directly to the next waiter, so that a later caller cannot take it first.
       const next = this.#waiting.shift();
       if (next === undefined) this.#running--;
       else next();

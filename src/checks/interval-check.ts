@@ -1,5 +1,5 @@
 import type { Clock, Logger, Metrics, Timer } from '../interfaces/index.ts';
-/** A check that runs again and again: schedule, turn, run, thresholds, status. */
+/** Runs a check periodically within the concurrency limit, applies the thresholds and reports the status. */
 import type { CheckStatus } from '../model/index.ts';
 import type { Limiter } from './concurrency-limiter.ts';
 import type { CheckResult, CheckRunner } from './runner.ts';
@@ -38,7 +38,7 @@ export class IntervalCheck {
     this.#timer = this.#schedule(options.schedule.next({ passed: false, tookMs: 0 }));
   }
 
-  /** Ends a run that is under way; settles when nothing of it is left. */
+  /** Aborts the current run and resolves when it has been cleaned up. */
   async stop(): Promise<void> {
     this.#timer.cancel();
     this.#abort.abort(new Error('the check was removed'));

@@ -1,6 +1,6 @@
 /**
- * How much of a check's output is kept, and the texts that say so: programs and HTTP bodies keep their end, where the
- * reason stands; TTL notes keep their beginning.
+ * Truncates check output. Program output and HTTP bodies keep their end, which usually contains the reason. TTL notes
+ * keep their beginning.
  */
 import { formatGoDurationMs } from '../codec/index.ts';
 
@@ -12,14 +12,14 @@ export function outputLimit(agentBytesMax: number, checkBytesMax: number | undef
   return checkBytesMax === undefined || checkBytesMax <= 0 ? agentBytesMax : Math.min(agentBytesMax, checkBytesMax);
 }
 
-/** A TTL note: its first bytes, and how many there were. */
+/** Truncates a TTL note and appends its original size. */
 export function limitNote(note: string, bytesMax: number): string {
   const bytes = Buffer.from(note, 'utf8');
   if (bytes.length <= bytesMax) return note;
   return `${bytes.toString('utf8', 0, bytesMax)} ... (captured ${bytesMax} of ${bytes.length} bytes)`;
 }
 
-/** A program's output, of which `tail` was kept. */
+/** Formats the retained end of a program's output. */
 export function programOutput(tail: Uint8Array, bytesTotal: number): string {
   const text = Buffer.from(tail).toString('utf8');
   return bytesTotal > tail.length ? `Captured ${tail.length} of ${bytesTotal} bytes\n...\n${text}` : text;

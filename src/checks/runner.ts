@@ -1,10 +1,10 @@
-/** What every type of check that runs by itself has in common. */
+/** The interface that all periodically run check types implement. */
 import type { CheckStatus } from '../model/index.ts';
 
 export interface CheckResult {
   readonly status: CheckStatus;
   readonly output: string;
-  /** Counts at once, whatever the thresholds say (script timeouts and start failures). */
+  /** Bypasses the thresholds. Script timeouts and start failures use this. */
   readonly atOnce?: boolean;
 }
 
@@ -12,8 +12,8 @@ export interface CheckRunner {
   /** The time beyond the timeout that the runner may need to report, in ms, if the default is too short. */
   readonly graceMs?: number;
   /**
-   * Looks once. `report` is called once; it may be called before the promise settles, which is when nothing of the run
-   * is left and the interval begins. Never rejects but when `signal` aborts.
+   * Runs the check once and calls `report` once, possibly before the promise settles. The promise settles when the run
+   * has been cleaned up, and rejects only if `signal` aborts.
    */
   run(report: (result: CheckResult) => void, signal: AbortSignal): Promise<void>;
 }

@@ -1,19 +1,19 @@
 /**
- * When a check runs: first after a random part of its interval, so that a thousand checks registered at once do not run
- * at once, then one interval after the previous run began. A check never overlaps itself: a slow one, as all are on a
- * machine under load, rests for half an interval, so that it does not add to that load.
+ * Computes when a check runs. The first run comes after a random part of the interval, so that checks that are
+ * registered together do not run together. Later runs start one interval after the previous start. Runs never overlap,
+ * and a slow check pauses for at least half an interval, so that it does not add to the load of a busy machine.
  *
- * One that somebody waits for, as for that of a container just started, runs at once, and soon again until it passes.
+ * An eager check, such as that of a new container, runs immediately and retries quickly until it passes.
  */
 import type { Random } from '../interfaces/index.ts';
 
-/** Shortest interval, ms; a shorter one is raised to it. */
+/** The minimum interval, in ms. Shorter intervals are raised to it. */
 export const intervalMsMin = 1000;
-/** Shortest rest between two runs, as a part of the interval. */
+/** The minimum pause between two runs, as a fraction of the interval. */
 const restMin = 0.5;
 /**
- * Waits of a check that somebody waits for, until it passes, ms: many a program listens a moment after its container has
- * started, most within a few seconds. Those that reach the interval are left out.
+ * The delays of an eager check until it passes, in ms. Many programs listen right after their container starts, and
+ * most within a few seconds. Delays that are not shorter than the interval are skipped.
  */
 const eagerWaitsMs: readonly number[] = [0, 250, 1000, 2000, 4000];
 
@@ -33,12 +33,12 @@ export class Schedule {
     this.#eagerWaits = options.isAwaited ? eagerWaitsMs.filter((waitMs) => waitMs < options.intervalMs) : [];
   }
 
-  /** Whether the run under way is followed by another one soon, should it fail. */
+  /** Whether a quick retry follows if the current run fails. */
   get isEager(): boolean {
     return this.#eagerWaits.length > 0;
   }
 
-  /** The wait before the next run, ms. @param last how the last one went, and how long it took. */
+  /** Returns the delay before the next run in ms, given the result and the duration of the last run. */
   next({ passed, tookMs }: { readonly passed: boolean; readonly tookMs: number }): number {
     const [eagerMs, ...rest] = passed ? [] : this.#eagerWaits;
     this.#eagerWaits = rest;

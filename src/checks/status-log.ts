@@ -1,8 +1,8 @@
 import type { Logger } from '../interfaces/index.ts';
-/** Says in the log when a check's status changes, and why; nothing while it stays. */
+/** Logs the status changes of a check with their reason. */
 import type { CheckStatus } from '../model/index.ts';
 
-/** Of what a check says the log has the first line, up to so many characters: the reason, not the page. */
+/** Only the first line of the output is logged, up to this many characters. */
 const reasonLengthMax = 160;
 
 export class StatusLog {
@@ -10,14 +10,14 @@ export class StatusLog {
   readonly #checkId: string;
   #last: string | undefined;
 
-  /** @param last what was said of it before a restart. */
+  /** @param last the status from before a restart. */
   constructor(logger: Logger, checkId: string, last: string | undefined) {
     this.#logger = logger;
     this.#checkId = checkId;
     this.#last = last;
   }
 
-  /** @param isEarly the program may not have begun to listen yet: that it fails is no news. */
+  /** @param isEarly the program may not be listening yet, so an initial failure is not logged. */
   tell(status: CheckStatus, output: string, isEarly: boolean): void {
     const before = this.#last;
     if (status === before || (isEarly && before === undefined && status === 'critical')) return;

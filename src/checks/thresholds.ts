@@ -1,16 +1,16 @@
 /**
- * Hysteresis between a check's runs and its status: a result counts only when it was the same kind so many times in a
- * row. Passing and warning are one kind, critical the other. Both counters start full, so the very first result counts
- * at once, unless runs before a restart have settled what it is. On the way to critical a check may be in warning for a
- * while.
+ * Applies the success and failure thresholds of a check. A result changes the status only after enough consecutive
+ * results of the same kind, where passing and warning count as success. Both counters start full, so the first result
+ * counts at once, unless the status was restored after a restart. A failing check can be in warning before it becomes
+ * critical.
  */
 import type { CheckStatus } from '../model/index.ts';
 
 export interface Verdict {
   readonly counts: boolean;
-  /** Failures that are not enough for critical, and enough for this. */
+  /** Whether the failures have reached the warning threshold but not the critical one. */
   readonly isWarning: boolean;
-  /** Results of this kind in a row, and how many are needed. */
+  /** The number of consecutive results of this kind, and the number required. */
   readonly inARow: number;
   readonly needed: number;
 }
@@ -25,7 +25,7 @@ export class Thresholds {
   constructor(options: {
     readonly successBeforePassing: number;
     readonly failuresBeforeCritical: number;
-    /** Default: never before critical. */
+    /** By default, a failing check becomes critical without a warning phase. */
     readonly failuresBeforeWarning?: number;
     readonly settled?: CheckStatus;
   }) {

@@ -1,6 +1,6 @@
 /**
- * TTL checks: somebody else reports, and silence for the TTL is critical. Every report starts the timer anew, also
- * after it has expired; registering the same check again does not.
+ * A TTL check is updated externally and becomes critical if no update arrives within its TTL. Every update restarts the
+ * timer, even after it has expired. Registering the same check again does not.
  */
 import type { Clock, Timer } from '../interfaces/index.ts';
 import type { CheckStatus } from '../model/index.ts';
@@ -19,9 +19,8 @@ export class TtlCheck {
   #expiresAtMs = 0;
 
   /**
-   * @param options.lastOutput the output it starts with, for the text of its expiry.
-   * @param options.expiresAtWallMs when it was to expire, for a check that comes back after a restart; without it, or
-   *   when that is past, a whole TTL begins.
+   * @param options.lastOutput the initial output, which the expiry message quotes.
+   * @param options.expiresAtWallMs the expiry of a restored check. If it is omitted or in the past, a full TTL starts.
    */
   constructor(options: {
     readonly clock: Clock;
@@ -37,11 +36,11 @@ export class TtlCheck {
     this.#onStatus = options.onStatus;
     this.#lastOutput = options.lastOutput.startsWith(expired) ? '' : options.lastOutput;
     const leftMs = options.expiresAtWallMs === undefined ? 0 : options.expiresAtWallMs - options.clock.wallMs();
-    // A wall clock that jumped must not make it live longer than its TTL.
+    // A jump of the wall clock must not extend the time beyond the TTL.
     this.#arm(leftMs > 0 ? Math.min(leftMs, this.#ttlMs) : this.#ttlMs);
   }
 
-  /** When it expires unless it is updated, wall ms; for persistence. */
+  /** The expiry as wall time in ms, for persistence. */
   get expiresAtWallMs(): number {
     return this.#clock.wallMs() + this.#expiresAtMs - this.#clock.monotonicMs();
   }

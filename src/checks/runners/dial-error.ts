@@ -1,5 +1,6 @@
 /**
- * Why a connection failed, in the words of Go's net package: people and tools that watch check outputs know them.
+ * Formats connection errors like Go's net package, because users and tools that read check output expect those
+ * messages.
  */
 import { hostPort } from '../../lib/index.ts';
 
@@ -27,11 +28,11 @@ interface SystemError extends Error {
   readonly address?: string;
   readonly port?: number;
   readonly hostname?: string;
-  /** Of an AggregateError: one for each address tried. */
+  /** An AggregateError has one error for each address that was tried. */
   readonly errors?: readonly SystemError[];
 }
 
-/** @param target `host:port`, for errors that do not tell the address. */
+/** @param target the `host:port` to name if the error contains no address. */
 export function dialErrorText(error: unknown, target: string): string {
   const all = error as SystemError;
   const { code = '', address, port, hostname, message } = all.errors?.[0] ?? all;
@@ -46,7 +47,7 @@ export function dialErrorText(error: unknown, target: string): string {
   return certificateTexts[code] ?? message;
 }
 
-/** `host:port`, `[v6]:port`; undefined when it is neither. */
+/** Parses `host:port` or `[v6]:port`, and returns undefined for other input. */
 export function splitHostPort(text: string): { readonly host: string; readonly port: number } | undefined {
   const match = /^(?:\[([^\]]*)\]|([^:]*)):(\d{1,5})$/.exec(text);
   if (match === null) return undefined;

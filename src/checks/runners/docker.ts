@@ -1,13 +1,12 @@
 /**
- * Docker checks: a command inside a container. Better than the peer's on three points: stderr is in the output, the
- * timeout applies (and really ends the command), and TLS endpoints work. The engine's error texts come from
- * platform/docker/exec.ts in the peer's words.
+ * Docker checks run a command inside a container. Unlike in Consul, the output includes stderr, the timeout applies and
+ * kills the command, and TLS endpoints work. platform/docker/exec.ts produces error messages that match Consul's.
  */
 import type { DockerEngine } from '../../interfaces/index.ts';
 import { programOutput, timeoutOutput } from '../output-limit.ts';
 import { statusOfExitCode, type CheckRunner } from '../runner.ts';
 
-/** `timeout` of a docker check that names none, ms: as for scripts (the peer has none and hangs for ever). */
+/** The default timeout, in ms. It is the same as for scripts. Consul has none and can hang indefinitely. */
 export const dockerTimeoutMsDefault = 30_000;
 
 /** The timeout applies to the command. A busy engine needs this much more time to create, inspect or kill it, in ms. */

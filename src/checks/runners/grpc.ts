@@ -1,6 +1,6 @@
 /**
- * gRPC checks: `grpc.health.v1.Health/Check`. The two messages have one field each and are written by hand; the gRPC
- * library is loaded when the first such check runs.
+ * gRPC checks call `grpc.health.v1.Health/Check`. The two messages have one field each and are encoded by hand. The
+ * gRPC library is loaded lazily.
  */
 import { isIP, type Socket } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
@@ -32,7 +32,7 @@ const codeNames = [
 ] as const;
 /** `HealthCheckResponse.ServingStatus.SERVING`. */
 const serving = 1;
-/** The library always asks for a name, and Node refuses an address as one. */
+/** The library always sends an SNI name, and Node.js rejects an IP address as that name. */
 const nameOfAddresses = 'localhost';
 /** A health response has 2 bytes; the rest is room for fields of later versions. */
 const responseBytesMax = 64 * 1024;
@@ -54,7 +54,7 @@ export function grpcRunner(options: {
   const service = slash < 0 ? '' : target.slice(slash + 1);
   return {
     async run(report, signal) {
-      // Its names are those of a CommonJS module: in a part of the bundle only `default` has them.
+      // The library is a CommonJS module, so in a bundle chunk its exports exist only under `default`.
       const { default: grpc } = await import('@grpc/grpc-js');
       signal.throwIfAborted();
       const host = splitHostPort(address)?.host ?? address;
@@ -62,7 +62,7 @@ export function grpcRunner(options: {
       const credentials = options.useTls
         ? grpc.credentials.createFromSecureContext(secureContextOf(options.tls, options.skipVerify), {
             rejectUnauthorized: !options.skipVerify,
-            // Whatever name is asked for below, the certificate must be for the address.
+            // The certificate must match the IP address, regardless of the placeholder SNI name below.
             ...(isAddress
               ? { checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate) }
               : {}),
@@ -73,9 +73,9 @@ export function grpcRunner(options: {
       const client = new grpc.Client(address, credentials, {
         'grpc.primary_user_agent': options.userAgent,
         'grpc.max_receive_message_length': responseBytesMax,
-        // A connection of its own for each run: a shared one would hide that no new one can be made.
+        // Each run opens its own connection, because a shared one would hide that new connections fail.
         'grpc.use_local_subchannel_pool': 1,
-        // What is checked is the service and not the way out: proxies of the environment know nothing of it.
+        // The check tests the service directly, so proxy environment variables must not apply.
         'grpc.enable_http_proxy': 0,
         ...(serverName === undefined ? {} : { 'grpc.ssl_target_name_override': serverName }),
       });
@@ -122,9 +122,9 @@ export function grpcRunner(options: {
 }
 
 /**
- * `client.close()` closes a connection only gracefully, so a hung target would cost one socket per run. The library shows
- * its sockets only to the connector of the credentials, which is why package.json pins its version.
- * @returns a function that destroys the sockets, also those that connect later.
+ * `client.close()` closes a connection only gracefully, so a hung target would leak one socket per run. The library
+ * exposes its sockets only to the connector of the credentials, which is why package.json pins its version.
+ * @returns a function that destroys the sockets, including those that connect later.
  */
 function trackSockets(credentials: ChannelCredentials): () => void {
   const sockets: Socket[] = [];

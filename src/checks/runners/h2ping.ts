@@ -1,4 +1,4 @@
-/** Checks that ping a server of HTTP/2: it must take the connection and answer a PING frame. */
+/** HTTP/2 ping checks pass if the server accepts the connection and acknowledges a PING frame. */
 import type { Clock } from '../../interfaces/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
 import { dialErrorText, splitHostPort } from './dial-error.ts';

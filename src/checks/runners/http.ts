@@ -1,6 +1,7 @@
 /**
- * HTTP checks: a new connection each time, redirects followed, 2xx passing, 429 warning, all else critical; the end of
- * the body is the output. Header lines are those of the peer, because servers log and filter by them.
+ * HTTP checks open a new connection for each run and follow redirects. Status 2xx is passing, 429 is warning and any
+ * other is critical. The output is the end of the body. The request headers match Consul's, because servers log and
+ * filter by them.
  */
 import { request as httpRequest, type ClientRequest, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
 import { request as httpsRequest } from 'node:https';
@@ -25,7 +26,7 @@ export interface HttpCheckOptions {
   readonly method: string;
   readonly header: Readonly<Record<string, readonly string[]>>;
   readonly body: string;
-  /** The answer that sends elsewhere is the answer. */
+  /** Treats a redirect as the final response. */
   readonly disableRedirects?: boolean;
   readonly timeoutMs: number;
   readonly outputBytesMax: number;
@@ -126,7 +127,7 @@ function send(options: HttpCheckOptions, url: URL, sameHost: boolean, signal: Ab
         ...(secure
           ? { secureContext: secureContextOf(options.tls, options.skipVerify), rejectUnauthorized: !options.skipVerify }
           : {}),
-        // The name of the URL, also when a Host header says another one.
+        // SNI uses the host of the URL, even if a Host header names another.
         ...(secure ? { servername: options.serverName ?? (isIP(host) === 0 ? host : '') } : {}),
       });
     } catch (error) {
@@ -171,12 +172,12 @@ function headersOf(options: HttpCheckOptions, url: URL, sameHost: boolean): Outg
   return headers;
 }
 
-/** The end of the body; a body that breaks off does not change the verdict, as with the peer. */
+/** Reads the end of the body. As in Consul, a truncated body does not change the status. */
 async function readTail(response: IncomingMessage, tail: TailBuffer): Promise<void> {
   if (response.destroyed) return;
   const zipped = response.headers['content-encoding'] === 'gzip';
   const body: Readable = zipped ? response.pipe(createGunzip()) : response;
-  // An error of the source does not travel through a pipe.
+  // `pipe` does not forward errors of the source.
   if (zipped) response.once('error', (error) => body.destroy(error));
   try {
     for await (const chunk of body as AsyncIterable<Buffer>) {
@@ -184,6 +185,6 @@ async function readTail(response: IncomingMessage, tail: TailBuffer): Promise<vo
       if (tail.bytesTotal >= bodyBytesMax) return;
     }
   } catch {
-    // What came before is the output.
+    // The bytes received so far are the output.
   }
 }

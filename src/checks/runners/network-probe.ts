@@ -1,22 +1,22 @@
-/** One look at something on the network: it ends with the first result, the timeout or an abort, and then cleans up. */
+/** Runs one network probe until its first result, its timeout or an abort, and then cleans up. */
 import type { Clock } from '../../interfaces/index.ts';
 import type { CheckResult } from '../runner.ts';
 
-/** `timeout` of a network check that names none, ms. */
+/** The default timeout of network checks, in ms. */
 export const networkTimeoutMsDefault = 10_000;
 
 export interface LookOptions {
   readonly clock: Clock;
   readonly timeoutMs: number;
-  /** What is reported when nothing came of it in time. */
+  /** Returns the result to report on a timeout. */
   readonly onTimeout: () => CheckResult;
   readonly report: (result: CheckResult) => void;
   readonly signal: AbortSignal;
 }
 
 /**
- * @param start begins, calls `end` with what it found, and returns what closes everything again.
- * @returns settles after the report; rejects when `signal` aborts.
+ * @param start starts the probe, calls `end` with the result, and returns a cleanup function.
+ * @returns a promise that resolves after the report, or rejects if `signal` aborts.
  */
 export function look(options: LookOptions, start: (end: (result: CheckResult) => void) => () => void): Promise<void> {
   const { clock, timeoutMs, onTimeout, report, signal } = options;
@@ -43,7 +43,7 @@ export function look(options: LookOptions, start: (end: (result: CheckResult) =>
     } catch (error) {
       finish({ status: 'critical', output: (error as Error).message });
     }
-    // It may have ended at once.
+    // The probe may have finished synchronously.
     if (isOver) close();
   });
 }

@@ -1,9 +1,9 @@
 import type { ProcessRunner } from '../../interfaces/index.ts';
-/** Checks of a service of the operating system: systemd tells whether the unit runs. */
+/** OS service checks query the state of a systemd unit. */
 import type { CheckStatus } from '../../model/index.ts';
 import type { CheckRunner } from '../runner.ts';
 
-/** The states of a unit in one word; all others are critical. */
+/** The check status for each unit state. All other states are critical. */
 const statuses: Readonly<Record<string, CheckStatus>> = {
   active: 'passing',
   reloading: 'passing',
@@ -21,7 +21,7 @@ export function osServiceRunner(options: {
   const { name, timeoutMs, processRunner } = options;
   return {
     async run(report, signal) {
-      // Nothing of the name can be taken for an option.
+      // `--` prevents the name from being parsed as an option.
       const argv = ['systemctl', 'is-active', '--', name];
       const { output, startError, timedOut } = await processRunner.run(argv, { timeoutMs, outputBytesMax, signal });
       const state = Buffer.from(output).toString('utf8').trim();

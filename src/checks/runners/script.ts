@@ -1,9 +1,9 @@
-/** Script checks: a program of the host, run without a shell. */
+/** Script checks run a program on the host, without a shell. */
 import type { ProcessRunner } from '../../interfaces/index.ts';
 import { programOutput, timeoutOutput } from '../output-limit.ts';
 import { statusOfExitCode, type CheckRunner } from '../runner.ts';
 
-/** `timeout` of a script check that names none, ms. */
+/** The default timeout, in ms. */
 export const scriptTimeoutMsDefault = 30_000;
 
 export function scriptRunner(options: {
@@ -20,7 +20,7 @@ export function scriptRunner(options: {
         timeoutMs,
         outputBytesMax,
         signal,
-        // The status is told at once; the next run waits until the process is gone.
+        // The status is reported at once, but the next run waits until the process has exited.
         onTimeout: (output) => {
           reported = true;
           const text = Buffer.from(output).toString('utf8');

@@ -6,7 +6,7 @@ import { hostPort } from '../../lib/index.ts';
 import { type CheckTls, secureContextOf } from './tls-options.ts';
 
 export interface TargetAddress {
-  /** An empty host is this machine, as in Go. */
+  /** An empty host means localhost, as in Go. */
   readonly host: string;
   readonly port: number;
 }

@@ -1,4 +1,4 @@
-/** TCP checks: connect, with TLS when asked to, and close at once. */
+/** TCP checks connect, optionally with TLS, and close the connection at once. */
 import type { Clock } from '../../interfaces/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
 import { dialErrorText, splitHostPort } from './dial-error.ts';
@@ -9,7 +9,7 @@ export function tcpRunner(options: {
   readonly target: string;
   readonly timeoutMs: number;
   readonly clock: Clock;
-  /** Given: the connection must be one of TLS. */
+  /** If set, the TLS handshake must succeed too. */
   readonly secure?: TargetTls;
 }): CheckRunner {
   const { target, secure } = options;

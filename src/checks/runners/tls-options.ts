@@ -1,4 +1,4 @@
-/** TLS of HTTP and gRPC checks: whom they trust, and what they show of themselves. */
+/** The trusted CAs and the client certificate for checks that use TLS. */
 import { createSecureContext, type SecureContext } from 'node:tls';
 
 export interface CheckTls {
@@ -6,14 +6,14 @@ export interface CheckTls {
   readonly ca?: string | Buffer | (string | Buffer)[];
   readonly cert?: string | Buffer;
   readonly key?: string | Buffer;
-  /** Who is trusted without `ca`, PEM; undefined: Node's own list. Asked with the first check that needs TLS. */
+  /** Returns the PEM roots to trust without `ca`, or undefined for those of Node.js. It is called lazily. */
   readonly roots?: () => readonly string[] | undefined;
 }
 
-/** Reading all authorities of a system takes some 20 ms, so it is done once for all checks. */
+/** Loading all system CAs takes about 20 ms, so the contexts are shared by all checks. */
 const contexts = new WeakMap<CheckTls, Map<boolean, SecureContext>>();
 
-/** @param skipVerify nothing is verified; then a server may also be as old as it likes, as with the peer. */
+/** @param skipVerify disables verification. As in Consul, old TLS versions and ciphers are then accepted too. */
 export function secureContextOf(tls: CheckTls, skipVerify: boolean): SecureContext {
   const made = contexts.get(tls) ?? new Map<boolean, SecureContext>();
   contexts.set(tls, made);

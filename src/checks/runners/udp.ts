@@ -1,6 +1,6 @@
 /**
- * UDP checks: an empty datagram is sent. Few servers answer one, so silence passes, as with the peer; what fails is a
- * machine that says that nobody listens there.
+ * UDP checks send an empty datagram. Few servers respond to one, so no response counts as passing, as in Consul. The
+ * check fails if the host reports that the port is unreachable.
  */
 import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns';
@@ -32,7 +32,7 @@ export function udpRunner(options: {
         const fail = (error: Error): void => {
           end({ status: 'critical', output: dialErrorText(error, target).replace(/^dial tcp/, 'dial udp') });
         };
-        // An empty host is this machine, as in Go.
+        // An empty host means localhost, as in Go.
         lookup(address.host || 'localhost', (error, ip, family) => {
           if (isOver) return;
           if (error !== null) {
@@ -47,7 +47,7 @@ export function udpRunner(options: {
           };
           socket.on('error', fail);
           socket.once('message', () => end(passing));
-          // Only a connected socket hears that nobody listens.
+          // Only a connected socket receives ICMP "port unreachable" errors.
           socket.once('connect', () => {
             isSent = true;
             socket.send('');
