@@ -1,4 +1,4 @@
-/** The probes' real ports. */
+/** The platform implementations that the environment probes depend on. */
 import { access, readFile } from 'node:fs/promises';
 import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
@@ -8,10 +8,10 @@ import type { Clock, DockerEngine, HttpClient } from '../interfaces/index.ts';
 import { wayTo } from './net/egress-proxy.ts';
 import { listInterfaces } from './net/interfaces.ts';
 
-/** Metadata documents are small, a page of a cloud's list of instances some 100 kB; a longer answer is neither, bytes. */
+/** The response size limit, in bytes. Metadata documents are small, and a page of cloud instances has a few 100 kB. */
 const bodyBytesMax = 8 * 1024 * 1024;
 
-/** Everything `collectFacts` asks, on this machine. `docker` is null where no engine is configured. */
+/** Returns the dependencies of `collectFacts` for this machine. `docker` is null if no engine is configured. */
 export function createProbePorts(clock: Clock, docker: DockerEngine | null): ProbePorts {
   return {
     clock,
@@ -29,7 +29,7 @@ export function createProbePorts(clock: Clock, docker: DockerEngine | null): Pro
   };
 }
 
-/** One request on a connection of its own; rejects with the system's error, which has a `code`, or the abort's reason. */
+/** Sends one request on its own connection. Rejects with the system error, which has a `code`, or the abort reason. */
 export const requestOverHttp: HttpClient = async ({ method, url, headers, body, ca, signal }) => {
   const agent = await wayTo(url);
   return new Promise((resolve, reject) => {

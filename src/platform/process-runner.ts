@@ -1,6 +1,6 @@
 /**
- * Runs programs of the host as Consul runs script checks: no shell, stdin from /dev/null unless there is input, own
- * process group, and SIGKILL to the whole group when the time is over, so that no grandchild stays behind.
+ * Runs programs on the host the way Consul runs script checks: without a shell, with stdin from /dev/null unless there
+ * is input, and in a new process group. On timeout the whole group gets SIGKILL, so that no descendant survives.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import type { Clock, ProcessResult, ProcessRunner, Timer } from '../interfaces/index.ts';
@@ -18,7 +18,7 @@ const startTexts: Readonly<Record<string, string>> = {
   EAGAIN: 'resource temporarily unavailable',
 };
 
-/** After the group was killed, a process outside it may still hold the output open; it is not waited for longer, ms. */
+/** How long to wait for the output to close after the kill, in ms. A process outside the group may hold it open. */
 const outputWaitMs = 1000;
 
 export class SystemProcessRunner implements ProcessRunner {
@@ -44,7 +44,7 @@ export class SystemProcessRunner implements ProcessRunner {
           ...(options.env === undefined ? {} : { env: { ...process.env, ...options.env } }),
         });
       } catch (error) {
-        // Arguments that no program can take (a NUL in them) are refused before anything starts.
+        // `spawn` throws synchronously for invalid arguments, such as one that contains NUL.
         resolve(notStarted(program, error as NodeJS.ErrnoException));
         return;
       }
@@ -61,7 +61,7 @@ export class SystemProcessRunner implements ProcessRunner {
         try {
           process.kill(-child.pid, 'SIGKILL');
         } catch {
-          // The group has ended by itself.
+          // The group has already exited.
         }
       };
       const onAbort = (): void => killGroup();
@@ -86,7 +86,7 @@ export class SystemProcessRunner implements ProcessRunner {
           options.onOutput?.(chunk);
         });
       }
-      // A program need not read what it is given.
+      // The program may exit without reading its input.
       child.stdin?.on('error', () => undefined);
       child.stdin?.end(options.input);
       child.once('error', (error: NodeJS.ErrnoException) => {
@@ -105,7 +105,7 @@ export class SystemProcessRunner implements ProcessRunner {
 }
 
 function notStarted(program: string, error: NodeJS.ErrnoException): ProcessResult {
-  // Go passes over folders of $PATH that it may not read, and over files in them that it may not execute.
+  // Go skips unreadable directories and non-executable files in $PATH.
   const isSought = !program.includes('/') && (error.code === 'ENOENT' || error.code === 'EACCES');
   const startError = isSought
     ? `exec: ${JSON.stringify(program)}: executable file not found in $PATH`

@@ -1,24 +1,24 @@
 /**
- * Docker contexts: the engine that `docker context use` chose, as rootless engines and Docker Desktop do when they are
- * installed. The files are docker's own: `config.json` names the context, `contexts/meta/<sha256 of the name>/meta.json`
- * has its address, `contexts/tls/<the same>/docker/` its certificates.
+ * Reads the Docker context that `docker context use` selected, which the installers of rootless Docker and Docker
+ * Desktop also do. `config.json` names the context, `contexts/meta/<sha256 of the name>/meta.json` has its address, and
+ * `contexts/tls/<sha256 of the name>/docker/` has its certificates.
  */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 
-/** What stands for "no context": DOCKER_HOST, or the system's socket. */
+/** The default context means DOCKER_HOST or the system socket. */
 const defaultName = 'default';
 
 export interface ChosenContext {
   readonly name: string;
-  /** Who chose it, for messages. */
+  /** The variable or file that selected the context, for messages. */
   readonly source: string;
 }
 
 export interface ContextAddress {
-  /** "" where the context has none of its own. */
+  /** Empty if the context sets no host. */
   readonly host: string;
   readonly skipVerify: boolean;
   readonly ca: Buffer | undefined;
@@ -28,12 +28,12 @@ export interface ContextAddress {
 
 type Env = Readonly<Record<string, string | undefined>>;
 
-/** Where the docker command keeps its files. */
+/** Returns the configuration directory of the Docker CLI. */
 export function dockerConfigDir(env: Env): string {
   return env['DOCKER_CONFIG'] || join(homedir(), '.docker');
 }
 
-/** The context in force; undefined for the default one. @throws Error when config.json cannot be read. */
+/** Returns the selected context, or undefined for the default one. @throws Error if config.json is unreadable. */
 export function chosenContext(env: Env): ChosenContext | undefined {
   const asked = env['DOCKER_CONTEXT'];
   if (asked) return asked === defaultName ? undefined : { name: asked, source: 'DOCKER_CONTEXT' };
@@ -64,7 +64,7 @@ export function readContext(env: Env, name: string): ContextAddress {
   };
 }
 
-/** undefined when there is no such file. */
+/** Returns undefined if the file does not exist. */
 export function readOptional(path: string): Buffer | undefined {
   try {
     return readFileSync(path);

@@ -1,12 +1,12 @@
 /**
- * The Docker Engine API over dockerode, which is loaded when an engine may be there (an agent without Docker never pays for
- * it). Every request has a time limit and ends with its signal; every failure is an EngineError that says what to do.
- * Each request takes its own connection: a daemon that was restarted never meets a stale one.
+ * A Docker Engine API client based on dockerode. dockerode is loaded lazily, so an agent without Docker never loads it.
+ * Every request has a timeout and can be aborted, and every failure is an EngineError with a suggested fix. Each
+ * request opens its own connection, so no stale connection is reused after a daemon restart.
  *
- * Events and exec noise: a running check emits three events, and the engine remembers the last 256 of all kinds, so
- * `since` alone loses a `die` behind 86 checks. A filter does not help, it is applied to what the buffer still holds.
- * To subscribe, and once `onOpen` was called to list and compare, is the only way that loses nothing;
- * test/engine/engine-port.test.ts proves it with 400 execs during a break.
+ * Resuming the event stream with `since` is unreliable. Each Docker check run emits three events and the engine buffers
+ * only the last 256, so 86 runs evict a `die` event. Filters do not help, because they apply to what the buffer still
+ * holds. Callers must subscribe first, and then list and compare after `onOpen`. test/engine/engine-port.test.ts
+ * verifies this with 400 execs during a disconnect.
  */
 import { statSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
@@ -35,25 +35,25 @@ import { EventLines } from './events.ts';
 import { DockerExec, type EngineRequest, type EngineTransport } from './exec.ts';
 import { EngineAgent } from './http-agent.ts';
 
-/** An answer takes at most this long, ms: a loaded engine lists 1,000 containers in a few seconds. */
+/** The request timeout, in ms. A busy engine needs a few seconds to list 1,000 containers. */
 export const engineRequestTimeoutMs = 30_000;
-/** Newest API version this was tested with; an engine's older one is used. */
+/** The newest API version that was tested. If the engine's version is older, that one is used. */
 const apiVersionMax = '1.50';
 /**
- * After this the subscription to events counts as accepted, ms: Podman 5.1 and 5.2 say so only with the first event, and
- * on a quiet host that is hours away.
+ * After this time, an event subscription counts as accepted, in ms. Podman 5.1 and 5.2 send the response headers only
+ * with the first event, which can take hours on an idle host.
  */
 export const acceptedMs = 1_000;
 
-/** The part of docker-modem (under dockerode) that does the work. */
+/** The method of docker-modem, dockerode's transport, that sends requests. */
 interface Modem {
   dial(options: Readonly<Record<string, unknown>>, callback: (error: unknown, data: unknown) => void): void;
 }
 
-/** An engine that has answered. */
+/** A client for an engine that has responded. */
 interface Link {
   readonly modem: Modem;
-  /** Before the path of each request: the endpoint's own, and the API version agreed on. */
+  /** The prefix of each request path: the endpoint's base path and the negotiated API version. */
   readonly prefix: string;
 }
 
@@ -71,7 +71,7 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
     readonly random: Random;
     readonly logger: Logger;
     readonly metrics: Metrics;
-    /** Where processes of the host are looked for (tests give another folder). Default `/proc`. */
+    /** The proc file system of the host. It defaults to `/proc`, and tests override it. */
     readonly procPath?: string;
   }) {
     this.#endpoint = options.endpoint;
@@ -205,7 +205,7 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
         fail(error);
       };
       const timer = timeoutMs === Infinity ? undefined : this.#clock.after(timeoutMs, onTimeout);
-      // dockerode does not report a connection that ends within an answer; the abort does.
+      // dockerode does not report a connection that closes during a response, so the abort itself rejects.
       cancel.signal.addEventListener('abort', () => fail(cancel.signal.reason), { once: true });
       modem.dial(
         {
@@ -230,7 +230,7 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
     });
   }
 
-  /** The link, with the API version agreed; agreed anew after the engine could not be reached. */
+  /** Negotiates the API version on first use, and again after a connection failure. */
   #connect(): Promise<Link> {
     this.#link ??= this.#open().catch((error: unknown) => {
       this.#link = undefined;
@@ -254,7 +254,8 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
     const { default: Dockerode } = await import('dockerode');
     const base = endpoint.kind === 'unix' ? '' : endpoint.basePath;
     const options = {
-      // Whatever the endpoint: who connects is the agent, and only for a socket the address is left alone.
+      // The HTTP agent makes the connection. Any endpoint is passed as a socket path, which docker-modem does not
+      // parse.
       socketPath: endpoint.kind === 'unix' ? endpoint.socketPath : endpoint.url,
       protocol: 'http',
       agent: new EngineAgent(endpoint),
@@ -269,7 +270,7 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
     return { modem, prefix: `${base}/v${lowerVersion(ApiVersion, apiVersionMax)}` };
   }
 
-  /** Any failure as an EngineError that says what to do. */
+  /** Converts any failure to an EngineError with a suggested fix. */
   #explain(error: unknown): EngineError {
     if (error instanceof EngineError) return error;
     const { statusCode, json, code, message } = error as {
@@ -286,7 +287,7 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
   }
 }
 
-/** Settles as `promise`, or rejects with the signal's reason when that comes first. */
+/** Settles like `promise`, or rejects with the signal's reason if it aborts first. */
 function abortable<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return promise;
   return new Promise((resolve, reject) => {
@@ -298,8 +299,8 @@ function abortable<T>(promise: Promise<T>, signal: AbortSignal | undefined): Pro
 }
 
 /**
- * dockerode's constructor reads DOCKER_HOST, and then certificates that need not exist; what was decided is given to it
- * whole. It runs within one turn, so nobody else sees the variable gone.
+ * Hides DOCKER_HOST from dockerode's constructor, which would read it and then load certificates that may not exist.
+ * The function is synchronous, so no other code sees the variable missing.
  */
 function withoutDockerHost<T>(make: () => T): T {
   const host = process.env['DOCKER_HOST'];
@@ -311,13 +312,13 @@ function withoutDockerHost<T>(make: () => T): T {
   }
 }
 
-/** `1.9` < `1.41`. */
+/** Compares numerically, so `1.9` is lower than `1.41`. */
 function lowerVersion(a: string, b: string): string {
   const minor = (version: string): number => Number(version.split('.')[1] ?? 0);
   return minor(a) < minor(b) ? a : b;
 }
 
-/** What went wrong with the connection, and what to do about it. */
+/** Describes a connection failure and how to fix it. */
 export function connectionAdvice(endpoint: EngineEndpoint, code: string | undefined, message: string): string {
   const { url } = endpoint;
   if (endpoint.kind === 'unix') {
@@ -341,7 +342,7 @@ export function connectionAdvice(endpoint: EngineEndpoint, code: string | undefi
   return `the connection to the Docker engine at ${url} failed: ${message}`;
 }
 
-/** Whether nothing is there; what may not be looked at may be there. */
+/** Whether the path definitely does not exist. An inaccessible path may exist. */
 function isMissing(path: string): boolean {
   try {
     return statSync(path, { throwIfNoEntry: false }) === undefined;

@@ -1,7 +1,7 @@
 /**
- * Where the Docker engine is, as the docker command finds it: DOCKER_HOST with DOCKER_TLS_VERIFY, DOCKER_TLS and
- * DOCKER_CERT_PATH, else the context in force, else the system's socket. Two habits of our own stay: without a port, TLS
- * means 2376; and TLS variables alone do not turn away from a socket that is there.
+ * Finds the Docker engine like the Docker CLI: DOCKER_HOST with DOCKER_TLS_VERIFY, DOCKER_TLS and DOCKER_CERT_PATH,
+ * then the selected context, then the system socket. There are two differences. With TLS the default port is 2376, and
+ * TLS variables alone do not override an existing socket.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,11 +10,11 @@ import { trimTrailing } from '../../lib/index.ts';
 import { type ChosenContext, chosenContext, dockerConfigDir, readContext, readOptional } from './context.ts';
 
 export interface EngineTls {
-  /** undefined: what Node trusts. */
+  /** If undefined, the default CAs of Node.js are used. */
   readonly ca: Buffer | undefined;
   readonly cert: Buffer | undefined;
   readonly key: Buffer | undefined;
-  /** Whether the engine's certificate must be of `ca`. */
+  /** Whether the engine's certificate is verified. */
   readonly verify: boolean;
 }
 
@@ -25,12 +25,12 @@ export type EngineEndpoint = (
       readonly url: string;
       readonly host: string;
       readonly port: number;
-      /** Goes before the path of each request; "" or with a leading slash. */
+      /** The prefix of each request path. It is empty or starts with a slash. */
       readonly basePath: string;
       readonly tls: EngineTls | undefined;
     }
 ) & {
-  /** Why it is another engine than the docker command's, where it is. */
+  /** The reason why this endpoint differs from the Docker CLI's, if it does. */
   readonly departure?: string;
 };
 
@@ -54,8 +54,8 @@ export function engineEndpoint(env: Env, url?: string): EngineEndpoint {
     const context = chosenContext(env);
     if (context !== undefined) return endpointOfContext(env, context);
   } catch (error) {
-    // A variable is meant for this process. config.json is its user's: an agent that watches this machine's engine goes
-    // on doing so, and says why.
+    // A bad DOCKER_CONTEXT is an error, because it was set for this process. config.json belongs to the user, so the
+    // agent falls back to the local engine and logs the reason.
     if (env['DOCKER_CONTEXT']) throw error;
     departure = (error as Error).message;
   }
@@ -79,7 +79,7 @@ function endpointOfContext(env: Env, { name, source }: ChosenContext): EngineEnd
 }
 
 function endpointAt(given: string, tlsOf: (scheme: string) => EngineTls | undefined): EngineEndpoint {
-  // `host:port` is TCP. A path is none of docker's forms; the text is Consul's own.
+  // `host:port` means TCP. Docker does not accept a bare path, and the error message matches Consul's.
   const match = /^([a-z]+):\/\/(.*)$/i.exec(/^[^/]+$/.test(given) ? `tcp://${given}` : given);
   const unparsable = (cause?: unknown): EngineError =>
     new EngineError(`unable to parse docker host \`${given}\``, undefined, { cause });

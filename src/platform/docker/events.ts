@@ -1,17 +1,17 @@
 /**
- * The engine's event stream: one JSON object a line, cut anywhere by the transport. `timeNano` has 19 digits and would
- * lose the last ones in a number, so it is taken from the text.
+ * Parses the engine's event stream, which has one JSON object per line and arbitrary chunk boundaries. `timeNano` has
+ * 19 digits and would lose precision as a number, so it is read from the raw text.
  */
 import type { EngineEvent } from '../../interfaces/index.ts';
 
-/** A line holds all labels of a container; engines have no limit of their own. Bytes. */
+/** The maximum line length, in bytes. A line contains all labels of a container, and engines do not limit those. */
 const lineBytesMax = 4 << 20;
 
-/** Feed chunks in; complete events come out. A line that is no event is skipped. */
+/** Turns chunks into complete events and skips lines that are not events. */
 export class EventLines {
   #rest = Buffer.alloc(0);
 
-  /** @throws when a line does not end within 4 MiB: then it is no event stream. */
+  /** @throws if a line exceeds 4 MiB, which means that this is not an event stream. */
   push(chunk: Uint8Array): EngineEvent[] {
     const events: EngineEvent[] = [];
     let buffer = this.#rest.length === 0 ? Buffer.from(chunk) : Buffer.concat([this.#rest, chunk]);
@@ -33,7 +33,7 @@ interface RawEvent {
   readonly time?: unknown;
 }
 
-/** undefined for what is no event (an empty line, an error object). */
+/** Returns undefined for a line that is not an event, such as an empty line or an error object. */
 export function parseEvent(line: string): EngineEvent | undefined {
   // A JSON text sequence (newer engines, on request) starts each record with RS.
   const text = line.startsWith('\u001e') ? line.slice(1) : line;
@@ -48,13 +48,13 @@ export function parseEvent(line: string): EngineEvent | undefined {
     return undefined;
   }
   const time = typeof raw.time === 'number' ? raw.time : 0;
-  // A label cannot fake it: inside a string its quotes would be escaped, and a label's value is quoted.
+  // A label cannot match this pattern, because quotes inside strings are escaped and label values are quoted.
   const nano = /"timeNano":\s*(\d+)/.exec(text)?.[1];
   const attributes = raw.Actor.Attributes ?? {};
   const exitCode = attributes['containerExitCode'];
   return {
     Type: raw.Type,
-    // Podman's own words for an end.
+    // Podman calls the `die` event `died`.
     Action: raw.Action === 'died' ? 'die' : raw.Action,
     Actor: { ID: raw.Actor.ID, Attributes: exitCode === undefined ? attributes : { exitCode, ...attributes } },
     time,

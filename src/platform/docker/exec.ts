@@ -1,17 +1,16 @@
 /**
- * A command inside a container: create, start, read, inspect; and, when its time is over, its real end. The engine has
- * no call that ends an exec, and closing the connection leaves the process running for ever, so there are three ways:
+ * Runs a command in a container (create, start, read, inspect) and kills it on timeout. The Engine API cannot stop an
+ * exec, and closing the connection leaves the process running, so one of three methods is used:
  *
- * - `host`: the engine's pid of the command is visible in our /proc and belongs to that container (agent on the host,
- *   or in a container with `--pid=host`): SIGKILL to it, its descendants and everything with its mark.
- * - `shell`: a second exec, of a shell script, kills every process in the container whose environment has the mark
- *   `PORTOLAN_EXEC=<id>`, which the command was started with and its children inherit.
- * - `tty`: a container without a shell gets its commands on a terminal; Ctrl-\ there is SIGQUIT to the whole
- *   foreground process group. (Closing the terminal's connection does nothing: the engine keeps it open.)
+ * - `host`: if the container's processes are visible in /proc (the agent runs on the host or with `--pid=host`),
+ *   SIGKILL is sent to the command, its descendants and all processes with its marker.
+ * - `shell`: a second exec runs a shell script that kills every process whose environment has the marker
+ *   `PORTOLAN_EXEC=<id>`. The command is started with this variable, and its children inherit it.
+ * - `tty`: in a container without a shell, commands run on a terminal, where Ctrl-\ sends SIGQUIT to the foreground
+ *   process group. Closing the connection has no effect, because the engine keeps the terminal open.
  *
- * Whether there is a shell is asked once a container, with a file look-up that makes no event. In the normal case a run
- * costs its one exec and nothing more. What could not be ended is counted, logged, and tried again before the next run
- * in that container.
+ * A file lookup, which emits no event, detects the shell once per container, so a normal run costs exactly one exec. A
+ * command that could not be killed is counted and logged, and the kill is retried before the container's next run.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
@@ -29,41 +28,45 @@ import {
 } from '../../interfaces/index.ts';
 import { TailBuffer } from '../../lib/index.ts';
 
-/** The variable by which a command and its children are found again. */
+/** The environment variable that marks a command and its children. */
 const markName = 'PORTOLAN_EXEC';
-/** After the kill, how long the engine may take to say that the command is gone, ms; and how often it is asked. */
+/** The timeout and the polling interval for the engine to confirm that a killed command has exited, in ms. */
 const goneWaitMs = 3000;
 const goneAskMs = 50;
-/** A command that is to be ended must have begun; an engine under load takes its time, ms. */
+/** How long to wait for a command to start before it can be killed, in ms. A busy engine is slow to start it. */
 const beginWaitMs = 10_000;
-/** A killing shell takes this long at most, ms. */
+/** The timeout of the kill script, in ms. */
 const killExecTimeoutMs = 5000;
-/** A process may fork while the list of processes is read, so it is read again until nothing is found. */
+/** A process can fork while the process list is read, so the scan repeats until it finds nothing. */
 const killRoundsMax = 5;
-/** Containers of which it is remembered whether they have a shell, and what was left in them; the oldest go first. */
+/** The number of containers whose shell detection and orphaned commands are cached. The oldest are evicted first. */
 const containersRemembered = 4096;
-/** Marks remembered a container: that many orphans are a broken container, and every one was logged. */
+/**
+ * The number of orphaned commands that are tracked per container. More indicate a broken container, and each is logged.
+ */
 const leftoversMax = 16;
-/** Ctrl-\ : SIGQUIT to the foreground process group of a terminal; and Ctrl-C, for who handles only that. */
+/**
+ * Ctrl-\ sends SIGQUIT to the terminal's foreground process group. Ctrl-C follows for programs that handle only SIGINT.
+ */
 const quitKeys = Buffer.from([0x1c, 0x03]);
 
 /** A request to the engine. */
 export interface EngineRequest {
   readonly method: 'GET' | 'POST' | 'HEAD';
-  /** Without the API version; a trailing `?` asks for `query` to be added. */
+  /** The path without the API version. A trailing `?` makes docker-modem append `query`. */
   readonly path: string;
   readonly query?: Readonly<Record<string, unknown>>;
   readonly body?: Readonly<Record<string, unknown>>;
-  /** Statuses that are success. */
+  /** The status codes that indicate success. */
   readonly success: readonly number[];
-  /** How long an answer may take, ms; Infinity for one that comes when there is something to say. */
+  /** The response timeout, in ms. It is Infinity for responses that may start only with the first event. */
   readonly timeoutMs?: number;
 }
 
-/** What is needed of the engine. */
+/** The engine requests that an exec needs. */
 export interface EngineTransport {
   request(request: EngineRequest, signal?: AbortSignal): Promise<unknown>;
-  /** The response's body as it comes; `signal` ends it. With `upgrade` a raw connection in both directions. */
+  /** Streams the response body until `signal` aborts. With `upgrade`, it returns the raw bidirectional connection. */
   stream(request: EngineRequest, signal: AbortSignal, upgrade?: boolean): Promise<IncomingMessage | Duplex>;
 }
 
@@ -74,7 +77,7 @@ interface ExecInspect {
   readonly ContainerID?: string;
 }
 
-/** A command that was started, and what is needed to end it. */
+/** A started command and the data needed to kill it. */
 interface Started {
   readonly containerId: string;
   readonly execId: string;
@@ -93,9 +96,9 @@ export class DockerExec {
   readonly #logger: Logger;
   readonly #metrics: Metrics;
   readonly #procPath: string;
-  /** Container → whether its commands must be on a terminal. */
+  /** For each container, whether its commands need a terminal. */
   readonly #terminals = new Map<string, Promise<boolean>>();
-  /** Container → commands that could not be ended. */
+  /** For each container, the commands that could not be killed. */
   readonly #leftovers = new Map<string, { readonly mark: string; readonly user: string | undefined }[]>();
 
   constructor(options: {
@@ -114,7 +117,7 @@ export class DockerExec {
     this.#procPath = options.procPath ?? '/proc';
   }
 
-  /** {@link DockerEngine.exec}; an abort ends the command in the same way as the timeout, then rejects. */
+  /** Implements {@link DockerEngine.exec}. An abort kills the command like a timeout and then rejects. */
   async run(containerId: string, options: ExecOptions, signal?: AbortSignal): Promise<ExecResult> {
     signal?.throwIfAborted();
     const onTerminal = await this.#needsTerminal(containerId);
@@ -136,7 +139,7 @@ export class DockerExec {
       const why = await this.#raceEnd(reading, options.timeoutMs, signal);
       if (why !== 'ended') return await this.#cutShort(started, output, why, signal);
       const { ExitCode, Running } = await this.#inspect(started);
-      // The connection may break while the command runs, and the engine then still answers.
+      // The connection can break while the command still runs and the engine still responds.
       if (Running === true) return await this.#cutShort(started, output, 'broken', signal);
       return { exitCode: ExitCode ?? null, ...outputOf(output, onTerminal), timedOut: false };
     } finally {
@@ -160,7 +163,7 @@ export class DockerExec {
       const timer = this.#clock.after(timeoutMs, () => settle('timeout'));
       if (signal?.aborted) onAbort();
       signal?.addEventListener('abort', onAbort, { once: true });
-      // "Connection reset" while reading is an end as any other; inspect tells what it was.
+      // A connection reset counts as the end of the output. The following inspect shows whether the command has exited.
       reading.then(
         () => settle('ended'),
         () => settle('ended'),
@@ -168,7 +171,7 @@ export class DockerExec {
     });
   }
 
-  /** Ends what still runs. A command that had ended, but left a child holding its output, keeps its exit code. */
+  /** Kills the remaining processes. A command that exited but left a child holding its output keeps its exit code. */
   async #cutShort(
     started: Started,
     output: TailBuffer,
@@ -176,7 +179,7 @@ export class DockerExec {
     signal: AbortSignal | undefined,
   ): Promise<ExecResult> {
     const before = await this.#begun(started);
-    // Taken now: a terminal echoes the keys that end the command.
+    // The output is captured first, because a terminal echoes the keys that kill the command.
     const written = outputOf(output, started.terminal !== undefined);
     const ended = await this.#end(started, before);
     if (!ended.gone) this.#rememberLeftover(started, ended.by);
@@ -192,8 +195,8 @@ export class DockerExec {
   }
 
   /**
-   * How the command is, once it has begun: the engine answers the start before the process exists, and what does not
-   * exist yet cannot be killed and would begin afterwards.
+   * Waits until the command has started and returns its state. The engine acknowledges the start before the process
+   * exists, and a kill at that point would miss it.
    */
   async #begun(started: Started): Promise<ExecInspect> {
     for (let waitedMs = 0; ; waitedMs += goneAskMs) {
@@ -204,7 +207,7 @@ export class DockerExec {
     }
   }
 
-  /** Ends the command and all its children, and sees to it that they are gone. */
+  /** Kills the command and its children, and verifies that they have exited. */
   async #end(started: Started, inspected: ExecInspect): Promise<Ended> {
     const pid = inspected.Pid ?? 0;
     const fullId = inspected.ContainerID ?? '';
@@ -225,7 +228,7 @@ export class DockerExec {
   async #waitGone(started: Started, by: string): Promise<Ended> {
     for (let waitedMs = 0; waitedMs <= goneWaitMs; waitedMs += goneAskMs) {
       const inspected = await this.#inspect(started).catch((error: unknown) => {
-        // The exec went with its container.
+        // The exec was removed with its container.
         if (error instanceof EngineError && error.statusCode === 404) return { Running: false };
         throw error;
       });
@@ -235,10 +238,10 @@ export class DockerExec {
     return { gone: false, by: `${by}, and it still runs after ${goneWaitMs / 1000} s (is the container paused?)` };
   }
 
-  /** Runs the killing script; undefined when nothing with the mark was left, else why not. */
+  /** Runs the kill script. Returns undefined on success, and otherwise the reason for the failure. */
   async #killByShell(containerId: string, mark: string, user: string | undefined): Promise<string | undefined> {
     try {
-      // As the same user: another one, root included, may not read the environment without CAP_SYS_PTRACE.
+      // The script runs as the same user, because other users, even root, need CAP_SYS_PTRACE to read the environment.
       const argv = ['/bin/sh', '-c', killScript, 'sh', `${markName}=${mark}`];
       const execId = await this.#create(
         containerId,
@@ -257,7 +260,7 @@ export class DockerExec {
       if (ExitCode === 0) return undefined;
       return `the killing shell ended with ${ExitCode}: ${Buffer.from(output.bytes()).toString('utf8').trim()}`;
     } catch (error) {
-      // With the container its processes are gone.
+      // The container was removed, and its processes with it.
       if (error instanceof EngineError && error.statusCode === 404) return undefined;
       return (error as Error).message;
     }
@@ -289,8 +292,8 @@ export class DockerExec {
   }
 
   /**
-   * Whether the command must be on a terminal to be ended: no shell in the container, and its processes are not seen
-   * from here. Where asking is not allowed (a filtering proxy), a shell is assumed.
+   * Whether a command can be killed only through a terminal, because the container has no shell and its processes are
+   * not visible to the agent. If the lookup is denied, for example by a filtering proxy, a shell is assumed.
    */
   #needsTerminal(containerId: string): Promise<boolean> {
     let known = this.#terminals.get(containerId);
@@ -317,7 +320,7 @@ export class DockerExec {
     } catch (error) {
       if (!(error instanceof EngineError) || error.statusCode !== 404) throw error;
     }
-    // 404 is also the answer for a container that does not exist: then this one throws.
+    // A missing container also yields 404, in which case this request throws.
     const inspected = (await this.#transport.request({
       method: 'GET',
       path: `${path}/json`,
@@ -387,7 +390,7 @@ export class DockerExec {
     }
   }
 
-  /** Processes of a container that are visible here: their cgroup carries the container's id. */
+  /** Returns the container's visible processes, which have the container ID in their cgroup. */
   #processesOf(containerId: string): number[] {
     if (containerId === '') return [];
     try {
@@ -403,7 +406,9 @@ export class DockerExec {
     return this.#readProc(pid, 'cgroup').includes(containerId);
   }
 
-  /** Kills the command, its descendants and all processes of the container with its mark; why not, or undefined. */
+  /**
+   * Kills the command, its descendants and the container's processes with its marker. Returns the reason if that fails.
+   */
   #killOnHost(rootPid: number, containerId: string, mark: string): string | undefined {
     const killed = new Set<number>();
     for (let round = 0; round < killRoundsMax; round++) {
@@ -426,7 +431,7 @@ export class DockerExec {
     return 'it forks faster than it can be killed';
   }
 
-  /** "" when the process is gone or may not be looked at. */
+  /** Returns "" if the process has exited or is inaccessible. */
   #readProc(pid: number, file: string): string {
     try {
       return readFileSync(`${this.#procPath}/${pid}/${file}`, 'latin1');
@@ -462,13 +467,13 @@ done
 exit 1
 `;
 
-/** Consul's texts of a step, with the engine's own answer behind them. */
+/** Wraps an error in Consul's message for the failed step, followed by the engine's response. */
 function explain(
   error: unknown,
   texts: {
     readonly 404: string;
     readonly 409?: string;
-    /** `status` is ` with status N: `, or `: ` when there was no answer. */
+    /** `status` is ` with status N: `, or `: ` if there was no response. */
     other(status: string, body: string): string;
   },
 ): unknown {

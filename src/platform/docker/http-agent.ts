@@ -1,7 +1,7 @@
 /**
- * Connections to a Docker engine, a new one for each request, over a Unix socket, TCP or TLS. The HTTP library above
- * only hears of "a socket": it would else parse the address in ways that newer Node warns of, and for TLS read files by
- * itself.
+ * An HTTP agent that opens a new connection to the Docker engine for each request, over a Unix socket, TCP or TLS.
+ * docker-modem is always given a socket path. Otherwise it would parse the address with APIs that newer Node.js
+ * versions warn about, and read the TLS files itself.
  */
 import { Agent } from 'node:http';
 import { connect, isIP, type Socket } from 'node:net';
@@ -9,9 +9,9 @@ import { connect as connectTls } from 'node:tls';
 import { inspect } from 'node:util';
 import type { EngineEndpoint, EngineTls } from './endpoint.ts';
 
-/** Connections to the engine at a time; more requests wait for one. */
+/** The limit of concurrent connections. Further requests are queued. */
 const connectionsMax = 256;
-/** Idle time after which a silent TCP connection is probed, ms: a lost endpoint says nothing by itself. */
+/** The idle time before TCP keep-alive probes start, in ms. Without them, a lost endpoint would go unnoticed. */
 const keepAliveIdleMs = 30_000;
 
 export class EngineAgent extends Agent {
@@ -32,8 +32,8 @@ export class EngineAgent extends Agent {
   }
 
   /**
-   * docker-modem formats every request for a debug line, whether or not anybody reads it: without this, with all
-   * connections that are open, which took most of the agent's processor time.
+   * docker-modem formats every request for a debug line, even if debugging is off. Without this method, that included
+   * all open connections and took most of the agent's CPU time.
    */
   [inspect.custom](): string {
     return `EngineAgent(${this.#endpoint.url})`;

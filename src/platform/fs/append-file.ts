@@ -1,16 +1,16 @@
 /**
- * The {@link AppendFile} on a real disk. One operation at a time; what is queued meanwhile becomes one write, and a
- * new content makes the appends queued before it needless.
+ * Implements {@link AppendFile} on disk. Operations run one at a time. Queued appends are merged into one write, and a
+ * replacement discards the appends that were queued before it.
  */
 import { type FileHandle, mkdir, open, readFile, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { AppendFile } from '../../interfaces/index.ts';
 
-/** The directory is the agent's own; the file may be read by everybody, as the peer's. */
+/** The directory is private to the agent. The file is world-readable, as in Consul. */
 const directoryMode = 0o700;
 const fileMode = 0o644;
 
-/** @param path absolute, or relative to the working directory; its directory is made with the first write. */
+/** @param path absolute, or relative to the working directory. The first write creates its directory. */
 export function openAppendFile(path: string): AppendFile {
   return new DiskAppendFile(path);
 }

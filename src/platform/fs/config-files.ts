@@ -1,15 +1,15 @@
 /**
- * Reading configuration files and directories: a directory's files by name, not below it, symbolic links followed; a
- * file without a known ending is skipped with a warning unless a format is given.
+ * Reads configuration files and directories. A directory's files are read in name order, without recursion, following
+ * symbolic links. A file with an unknown extension is skipped with a warning unless a format is given.
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { decodeText, TextError } from '../../codec/index.ts';
 import { ConfigError, type ConfigFile, type ConfigFormat, configFormatOf } from '../../config/index.ts';
 
-/** Largest configuration file, bytes; nobody writes that much, but a wrong path can lead to a database. */
+/** The maximum file size, in bytes. It guards against a wrong path that points to a large file such as a database. */
 const fileBytesMax = 16 * 1024 * 1024;
-/** Most files of one directory. */
+/** The maximum number of files in one directory. */
 const directoryFilesMax = 10_000;
 
 export interface ConfigFiles {
@@ -18,9 +18,8 @@ export interface ConfigFiles {
 }
 
 /**
- * The work of reading `paths` (files and directories, in order), in turns for each file. `format` makes every file one
- * of that format.
- * @throws ConfigError when something cannot be read.
+ * Reads `paths` (files and directories) in order and yields for each file. `format` forces the format of all files.
+ * @throws ConfigError if a path is unreadable.
  */
 export function* readingConfigFiles(paths: readonly string[], format?: ConfigFormat): Generator<void, ConfigFiles> {
   const files: (ConfigFile & { format: ConfigFormat })[] = [];
@@ -71,7 +70,7 @@ export function textOf(path: string, bytes: Uint8Array): string {
   }
 }
 
-/** What the C library says, by code. */
+/** The C library's error messages by code. */
 const reasons: Readonly<Record<string, string>> = {
   ENOENT: 'no such file or directory',
   EACCES: 'permission denied',

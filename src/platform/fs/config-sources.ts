@@ -1,6 +1,6 @@
 /**
- * Reads every source of a configuration anew (flags, files, facts of this host) into one: the agent at its start and at
- * a reload, and the commands that read configuration files.
+ * Builds a configuration from flags, files and host information. The agent uses it at start-up and on reload, and so do
+ * the commands that read configuration files.
  */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -12,14 +12,14 @@ import { findDefaultInterface, listInterfaces } from '../net/interfaces.ts';
 import { readingConfigFiles } from './config-files.ts';
 
 /**
- * @param paths files and directories, in the order in which they count.
+ * @param paths files and directories, in merge order.
  * @throws ConfigError
  */
 export function readConfig(flags: AgentFlags, paths: readonly string[]): LoadedConfig {
   return atOnce(readingConfig(flags, paths));
 }
 
-/** The same as work for turns, for an agent that goes on meanwhile. */
+/** The time-sliced variant of {@link readConfig}, for a running agent. */
 export function* readingConfig(flags: AgentFlags, paths: readonly string[]): Generator<void, LoadedConfig> {
   const format = flags['config-format'];
   const known = format === undefined || format === '' ? undefined : configFormatOf(`x.${format}`);
@@ -33,7 +33,7 @@ export function* readingConfig(flags: AgentFlags, paths: readonly string[]): Gen
     environmentFragments: (flags['hcl-env'] ?? []).map(readEnvironmentFragment),
     host: {
       hostname: hostname(),
-      // Few configurations ask for them.
+      // The list is computed lazily, because few configurations use it.
       get interfaces() {
         return interfacesOfTemplates();
       },
@@ -50,14 +50,14 @@ function readEnvironmentFragment(name: string): { readonly path: string; readonl
   return { path: `$${name}`, text };
 }
 
-/** Also those that cannot be advertised, but listened on. */
+/** Includes idle interfaces, which can be bound but not advertised. */
 function interfacesOfTemplates(): readonly InterfaceAddress[] {
   const listed = listInterfaces();
   try {
     const [routes, trie] = ['route', 'fib_trie'].map((name) => readFileSync(`/proc/net/${name}`, 'utf8'));
     return [...listed, ...idleInterfaces(routes!, trie!, listed)];
   } catch {
-    // Not on Linux.
+    // These files exist only on Linux.
     return listed;
   }
 }

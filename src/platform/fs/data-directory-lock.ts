@@ -32,7 +32,7 @@ const attemptsMax = 50;
 const unsupportedCodes: ReadonlySet<string> = new Set(['ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EPERM', 'EINVAL']);
 
 export interface DataDirectoryLock {
-  /** Set if the directory cannot hold a lock, in which case nothing keeps a second process out. */
+  /** Set if the directory cannot hold a lock, in which case nothing prevents a second process from using it. */
   readonly warning?: string;
   /** The exit of the process has the same effect. */
   release(): void;

@@ -1,4 +1,4 @@
-/** The {@link FileStore} on a real directory: write beside, sync, rename. */
+/** Implements {@link FileStore} on a directory. Writes are atomic: a temporary file is written, synced and renamed. */
 import { mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { decodeText } from '../../codec/index.ts';
@@ -6,16 +6,16 @@ import type { FileStore } from '../../interfaces/index.ts';
 
 const fileMode = 0o600;
 const directoryMode = 0o700;
-/** Directories that files are written to; what a crash left half written is removed from them. */
+/** The directories from which temporary files are removed after a crash. */
 const directories = ['', 'services', 'checks', 'checks/state'] as const;
-/** Files under way: the process and a number keep writers apart. */
+/** Matches temporary files. The process ID and a counter make their names unique. */
 const temporaryName = /\.\d+\.\d+\.tmp$/;
 
 function isMissing(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).code === 'ENOENT';
 }
 
-/** People write some of these files. What is damaged is for its reader to tell. */
+/** Users write some of these files, so the encoding varies. Invalid content is left for the caller to report. */
 function textOf(bytes: Buffer): string {
   try {
     return decodeText(bytes);
@@ -24,7 +24,7 @@ function textOf(bytes: Buffer): string {
   }
 }
 
-/** With its parents. Node's own way to do that never ends where nothing can be made, as below /proc. */
+/** Creates a directory with its parents. The `recursive` option of Node.js loops forever in places such as /proc. */
 async function makeDirectory(path: string): Promise<void> {
   try {
     await mkdir(path, { mode: 0o755 });
@@ -82,7 +82,7 @@ export async function openDataDirectory(root: string): Promise<FileStore> {
         }
         await rename(temporary, target);
       } catch (error) {
-        // A full disk shall not get fuller.
+        // The temporary file must not take up space on a full disk.
         await rm(temporary, { force: true }).catch(() => undefined);
         throw error;
       }
@@ -113,7 +113,7 @@ export async function openDataDirectory(root: string): Promise<FileStore> {
   };
 }
 
-/** Files that a crash left half written. Those that cannot be removed are in nobody's way. */
+/** Removes the temporary files that a crash left. Failures are ignored, because the files are harmless. */
 async function removeLeftOver(directory: string): Promise<void> {
   const names = await readdir(directory).catch(() => []);
   const leftOver = names.filter((name) => temporaryName.test(name));

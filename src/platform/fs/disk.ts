@@ -1,4 +1,4 @@
-/** The {@link Disk} on a real directory. Waiting for the disk happens in the thread pool, never on the event loop. */
+/** Implements {@link Disk} on a directory. All I/O runs in the thread pool and never blocks the event loop. */
 import { constants } from 'node:fs';
 import { mkdir, open, readdir, rename, rm, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -7,7 +7,7 @@ import type { Disk, DiskFile } from '../../interfaces/index.ts';
 const fileMode = 0o600;
 const directoryMode = 0o700;
 
-/** @param root made when it is missing (by `makeDirectory('')`). */
+/** @param root the directory, which `makeDirectory('')` creates if it is missing. */
 export function nodeDisk(root: string): Disk {
   return {
     async open(path, { create, durable = false }) {

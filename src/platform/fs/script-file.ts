@@ -1,12 +1,12 @@
-/** Scripts that came over the network, as files that can be run. */
+/** Stores remote execution scripts as executable files. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-/** Its owner may run it, nobody else may even read it. */
+/** Only the owner may read or run the script. */
 const scriptMode = 0o700;
 
-/** Writes `script` into a folder of its own, so that no other user can put something else in its place. */
+/** Writes `script` into a new private directory, so that no other user can replace it. */
 export async function storeScript(
   script: Uint8Array,
 ): Promise<{ readonly path: string; readonly remove: () => Promise<void> }> {

@@ -1,24 +1,24 @@
 /**
- * The log file and its rotation (`log_file`, `log_rotate_*`). Every start and every rotation opens a new file named
- * after the nanosecond, so no name is ever reused and a reader can follow by sorting. A line is handed to the kernel
- * before `write` returns: the last words of a process that dies are in the file. Nothing is synced, and a full disk
- * loses log lines (counted), never the agent.
+ * Writes and rotates the log file (`log_file`, `log_rotate_*`). Each start and rotation opens a new file with a
+ * nanosecond timestamp in its name, so names are unique and sort chronologically. Writes are synchronous, so the last
+ * lines of a crashing process reach the file. Nothing is fsynced. On a full disk, lines are dropped and counted, and
+ * the agent keeps running.
  */
 import { closeSync, openSync, readdirSync, statSync, unlinkSync, writeSync } from 'node:fs';
 import { basename, dirname, extname, join } from 'node:path';
 import type { Clock } from '../../interfaces/index.ts';
 
-/** Owner writes, group reads, as the reference agent does. */
+/** The owner can write and the group can read, as in Consul. */
 const fileMode = 0o640;
 
 export interface LogFileOptions {
-  /** `log_file`: a directory (then the base name is `consul`) or the beginning of a file's path. */
+  /** `log_file`: a path prefix, or a directory, in which case the base name is `consul`. */
   readonly path: string;
-  /** `log_rotate_bytes`: a new file after so many bytes; 0 = never by size. */
+  /** `log_rotate_bytes`: the size at which the file is rotated, or 0 for no size limit. */
   readonly rotateBytes?: number;
   /** `log_rotate_duration` in ms; default 24 h. */
   readonly rotateMs?: number;
-  /** `log_rotate_max_files`: older files kept; 0 keeps all, negative none. */
+  /** `log_rotate_max_files`: the number of old files to keep. 0 keeps all, and a negative value keeps none. */
   readonly filesMax?: number;
 }
 
@@ -41,7 +41,7 @@ export function logFileParts(path: string): { directory: string; base: string; e
 
 /**
  * Opens the first file.
- * @throws Error naming the directory when it does not exist or may not be written: it is not created here.
+ * @throws Error naming the directory if it is missing or not writable. The directory is not created.
  */
 export function openLogFile(options: LogFileOptions, clock: Clock): LogFile {
   const { directory, base, extension } = logFileParts(options.path);

@@ -1,10 +1,10 @@
 /**
- * The text form of a log line, made from the JSON that pino writes. People and log shippers already parse these lines,
- * so the spacing and the quoting (only around white space, without escapes) are those of the agents they know.
+ * Converts pino's JSON lines to the text format. Users and log shippers already parse Consul's lines, so the spacing
+ * and the quoting match them: only values with whitespace are quoted, without escapes.
  */
 import type { LogLevel } from '../../interfaces/index.ts';
 
-/** Names of the JSON form, beside those of the fields. */
+/** The fixed keys of a JSON log line. */
 export const lineKeys = {
   level: '@level',
   message: '@message',
@@ -12,7 +12,7 @@ export const lineKeys = {
   time: '@timestamp',
 } as const;
 
-/** Padded to seven characters with the brackets, so that names stand in one column. */
+/** The labels are padded to seven characters, so that logger names are aligned. */
 const levelWords: Readonly<Record<LogLevel, string>> = {
   trace: '[TRACE]',
   debug: '[DEBUG]',
@@ -30,7 +30,7 @@ const levelColours: Readonly<Record<LogLevel, string>> = {
   error: '31',
 };
 
-/** Of a time in text: down to milliseconds. */
+/** The length of a text timestamp, which has millisecond precision. */
 const timeLength = '2026-11-20T10:14:02.104'.length;
 
 /**
@@ -78,7 +78,7 @@ function plainText(value: unknown): string {
   return typeof value === 'string' ? value : JSON.stringify(value);
 }
 
-/** Microseconds, where the clock has them. */
+/** Formats a timestamp with microseconds. */
 export function lineTime(wallMs: number): string {
   const microseconds = Math.min(999, Math.round((wallMs - Math.floor(wallMs)) * 1000));
   return `${new Date(wallMs).toISOString().slice(0, -1)}${String(microseconds).padStart(3, '0')}Z`;

@@ -1,7 +1,7 @@
 /**
- * The real logger. pino writes each line once, as JSON; from here it goes to several places (stdout, the log file, readers
- * of `/v1/agent/monitor`), as it is or in the text form. Every module has its own child of one pino. Their level is that of
- * the most talkative place, so a line that nobody reads is never made; each place then takes from its own level up.
+ * The logger. pino writes each line once as JSON, and this file sends it as JSON or text to stdout, the log file and
+ * the clients of `/v1/agent/monitor`. Each module has its own child logger. Their level is that of the most verbose
+ * destination, so unused lines are never formatted. Each destination then filters by its own level.
  */
 import { type DestinationStream, type Logger as Pino, pino } from 'pino';
 import { type Clock, type Logger, type LogFields, type LogLevel, logLevels } from '../../interfaces/index.ts';
@@ -9,10 +9,10 @@ import { safeFields, safeText } from './field-values.ts';
 import { type LogFile, type LogFileOptions, openLogFile } from './file.ts';
 import { lineKeys, lineTime, textLine } from './format.ts';
 
-/** Lines that may wait for one monitor reader within a turn of the event loop; further ones are dropped and counted. */
+/** The number of lines that are buffered for a monitor client in one tick. Further lines are dropped and counted. */
 export const monitorLinesMax = 512;
 
-/** On stdout and in the log file lines stand behind four blanks, under the banner; not on the monitor stream. */
+/** Lines on stdout and in the log file are indented under the banner. Monitor streams have no indentation. */
 const margin = '    ';
 
 /** Name of the root logger, as in Consul. */
@@ -33,7 +33,7 @@ export interface LoggerOptions {
   readonly file?: LogFileOptions;
   /** Colour of the level word; by default on a terminal, unless `NO_COLOR` is set and not empty. */
   readonly color?: boolean;
-  /** Runs a function soon, outside the caller's stack; `setImmediate` unless a test says otherwise. */
+  /** Runs a function asynchronously. It defaults to `setImmediate`, and tests override it. */
   readonly defer?: (callback: () => void) => void;
 }
 
@@ -49,14 +49,17 @@ export interface LogSystem {
   /** Changes the level of stdout and file, at once and for all named loggers (`log_level` on reload). */
   readonly setLevel: (level: LogLevel) => void;
   /**
-   * Streams lines at `level` and above, whatever the level of stdout, until the returned function is called. `onLine`
-   * gets the line without blanks before it and line feed behind it; it may return false for "not taken". Lines not
-   * taken, or beyond `monitorLinesMax` in one turn, are dropped; their number is logged when the reader leaves.
+   * Streams lines at `level` and above, independent of the level of stdout, until the returned function is called.
+   * `onLine` gets each line without indentation or line feed, and may return false to reject it. Rejected lines and
+   * those beyond `monitorLinesMax` in one tick are dropped. Their number is logged when the client unsubscribes.
    */
   readonly subscribe: (options: MonitorOptions, onLine: (line: string) => unknown) => () => void;
-  /** Names secrets of the agent, asked for at every line: they are blacked out wherever they appear. */
+  /**
+   * Sets the source of the agent's secrets. It is called for every line, and the secrets are redacted wherever they
+   * appear.
+   */
   readonly hide: (secrets: () => readonly string[]) => void;
-  /** Delivers what monitor readers still have to get; stdout and file are never behind. */
+  /** Delivers the buffered lines to the monitor clients. Stdout and the file need no flush. */
   readonly flush: () => void;
   /** Flushes and closes the log file; later lines go to stdout only. */
   readonly close: () => void;
@@ -72,7 +75,7 @@ interface Subscriber {
   dropped: number;
 }
 
-/** pino's number of a level: the higher, the worse. */
+/** Returns pino's number for a level. Higher numbers are more severe. */
 const rankOf = (level: LogLevel): number => pino.levels.values[level]!;
 
 /** Opens the log. @throws Error when the log file cannot be opened. */
@@ -89,15 +92,15 @@ export function createLogger(options: LoggerOptions): LogSystem {
   };
 }
 
-/** What pino writes to. */
+/** The destination stream of pino. */
 class LogHub implements DestinationStream {
-  /** Makes pino say what it writes, in {@link lastLevel}. */
+  /** Makes pino store the level of each line in {@link lastLevel}. */
   readonly [pino.symbols.needsMetadataGsym] = true;
   lastLevel = 0;
   level: LogLevel;
   secrets: () => readonly string[] = () => [];
   readonly #root: Pino;
-  /** By full name; modules are few and name themselves. */
+  /** The loggers by full name. The map stays small, because modules use fixed names. */
   readonly #loggers = new Map<string, NamedLogger>();
   readonly #json: boolean;
   readonly #color: boolean;
@@ -145,7 +148,7 @@ class LogHub implements DestinationStream {
     this.secrets = secrets;
   }
 
-  /** Takes a line from pino. */
+  /** Receives a line from pino. */
   write(line: string): void {
     const rank = this.lastLevel;
     const json = line.trimEnd();
@@ -210,7 +213,7 @@ class LogHub implements DestinationStream {
     this.#file = undefined;
   }
 
-  /** Not delivered at once: a reader that logs while it writes would otherwise call itself. */
+  /** Delivery is deferred, because a subscriber that logs in its callback would otherwise recurse. */
   #enqueue(subscriber: Subscriber, line: string): void {
     if (subscriber.waiting.length >= monitorLinesMax) {
       subscriber.dropped++;
@@ -236,7 +239,7 @@ class LogHub implements DestinationStream {
     }
   }
 
-  /** The level of the most talkative place. */
+  /** The level of the most verbose destination. */
   get #lowest(): LogLevel {
     const levels = [this.level, ...[...this.#subscribers].map(({ level }) => level)];
     return logLevels.find((level) => levels.includes(level))!;
@@ -248,7 +251,7 @@ class LogHub implements DestinationStream {
   }
 }
 
-/** One module's child of pino behind the port, which has the message first. */
+/** Adapts a pino child logger to the {@link Logger} interface, which takes the message first. */
 class NamedLogger implements Logger {
   readonly #hub: LogHub;
   readonly #name: string;

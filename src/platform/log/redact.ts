@@ -31,14 +31,14 @@ const patterns: readonly RegExp[] = [
   /(\/v1\/acl\/(?:info|clone|destroy|update|create)\/)[^?\s"]+/g,
 ];
 
-/** Shorter ones are no secret that holds, and would black out ordinary words. */
+/** Shorter secrets are not redacted, because they are too weak to protect and would match ordinary words. */
 const knownLengthMin = 8;
 
 export function isSecretField(name: string): boolean {
   return secretField.test(name);
 }
 
-/** @param known secrets that the agent itself has. */
+/** @param known the agent's own secrets. */
 export function withoutSecrets(text: string, known: readonly string[]): string {
   let safe = text;
   for (const secret of known) {

@@ -1,20 +1,19 @@
 /**
- * Prometheus text format 0.0.4. Unlike the ten-second intervals, counters here only grow and summaries look at the last
- * ten seconds; a series that nobody touched for the retention time vanishes, so that a service that is gone does not
- * stay on a dashboard for ever.
+ * Exports metrics in the Prometheus text format 0.0.4. Unlike in the ten-second intervals, counters are cumulative, and
+ * quantiles cover the last ten seconds. A series expires if it is not updated for the retention time, so that a removed
+ * service does not stay on dashboards.
  *
- * No library: `prom-client` keeps a series for ever.
+ * `prom-client` is not used, because it never expires a series.
  */
 import type { Clock, MetricLabels } from '../../interfaces/index.ts';
 
-/** Content type of the text. */
 export const prometheusContentType = 'text/plain; version=0.0.4; charset=utf-8';
 
-/** Age of observations that quantiles are taken from, ms. */
+/** The time window of the quantiles, in ms. */
 const quantileWindowMs = 10_000;
-/** Observations kept a series for quantiles, the newest; enough for 0.99 and small enough to sort at each scrape. */
+/** The number of observations kept per series. It is enough for the 0.99 quantile and cheap to sort on each scrape. */
 const quantileObservationsMax = 512;
-/** At the limit of series, how often a new one makes room by looking at all of them, ms. */
+/** At the series limit, the minimum interval between two scans for expired series, in ms. */
 const makeRoomEveryMs = 1000;
 const quantiles = [0.5, 0.9, 0.99] as const;
 
@@ -23,10 +22,10 @@ type Kind = 'gauge' | 'counter' | 'summary';
 interface Series {
   readonly labels: MetricLabels;
   touchedMs: number;
-  /** Gauge: last value. Counter and summary: sum. */
+  /** The last value of a gauge, or the sum of a counter or summary. */
   value: number;
   count: number;
-  /** A ring of the newest observations of a summary. */
+  /** A ring buffer of a summary's latest observations. */
   readonly window: { readonly atMs: number; readonly value: number }[];
 }
 
@@ -44,7 +43,7 @@ export class PrometheusRegistry {
   #seriesCount = 0;
   #madeRoomMs = Number.NEGATIVE_INFINITY;
 
-  /** @param options.seriesMax further series are not taken in until others have vanished. */
+  /** @param options.seriesMax the limit above which new series are dropped until others expire. */
   constructor(options: { readonly clock: Clock; readonly retentionMs: number; readonly seriesMax: number }) {
     this.#clock = options.clock;
     this.#retentionMs = options.retentionMs;
@@ -69,7 +68,7 @@ export class PrometheusRegistry {
     series.count++;
   }
 
-  /** The whole text; series older than the retention time are forgotten first. */
+  /** Removes the expired series and renders the others. */
   text(): string {
     const nowMs = this.#clock.monotonicMs();
     this.#expire(nowMs);
@@ -89,7 +88,7 @@ export class PrometheusRegistry {
     const metric = prometheusName(name);
     let family = this.#families.get(metric);
     const key = labelText(labels);
-    // One name can have one type only; Prometheus refuses a page with two.
+    // A name can have only one type, because Prometheus rejects a scrape with two.
     if (family !== undefined && family.kind !== kind) return undefined;
     const known = family?.series.get(key);
     if (known) {
@@ -101,7 +100,7 @@ export class PrometheusRegistry {
       this.#madeRoomMs = nowMs;
       this.#expire(nowMs);
       if (this.#seriesCount >= this.#seriesMax) return undefined;
-      // Expiring may have taken the family away.
+      // The expiry may have removed the family.
       family = this.#families.get(metric);
     }
     if (!family) {

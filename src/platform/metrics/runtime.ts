@@ -1,18 +1,18 @@
 /**
- * What the process says about itself, under the names dashboards already have (`runtime.*`) as far as Node has an
- * equivalent: heap bytes in use, bytes from the system, garbage collections, and open handles and requests in place of
- * goroutines. Object and allocation counts have none and are not invented. Added: how late the event loop runs, the
- * first thing to look at when gossip or DNS answers slowly.
+ * Collects process metrics under the `runtime.*` names that Consul dashboards use, where Node.js has an equivalent:
+ * used heap, resident memory, garbage collections, and open handles and requests in place of goroutines. Object and
+ * allocation counts have no equivalent and are omitted. Event loop delay is added, because it is the first thing to
+ * check when gossip or DNS is slow.
  */
 import { readdirSync } from 'node:fs';
 import { monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks';
 import type { Metrics } from '../../interfaces/index.ts';
 
-/** How often the loop's lateness is measured, ms. Each measure wakes the process: at 20 ms they cost most of idleness. */
+/** The sampling interval of the event loop delay, in ms. At 20 ms, the wake-ups caused most of the idle CPU time. */
 const loopDelayResolutionMs = 100;
 
 export interface RuntimeMetrics {
-  /** Sets the gauges; give it to `createMetrics` as `collect`. */
+  /** Sets the gauges. Pass it to `createMetrics` as `collect`. */
   readonly collect: (metrics: Metrics) => void;
   /** `process_*` lines for the Prometheus page. */
   readonly prometheusProcess: () => string;
@@ -41,7 +41,7 @@ export function startRuntimeMetrics(): RuntimeMetrics {
       metrics.gauge(['runtime', 'total_gc_pause_ns'], Math.round(pauseNs));
       for (const pause of recentPausesNs) metrics.sample(['runtime', 'gc_pause_ns'], Math.round(pause));
       recentPausesNs = [];
-      // The histogram counts the measuring period itself; what is above it is lateness. NaN before the first measure.
+      // The histogram includes the sampling interval, so it is subtracted. The value is NaN before the first sample.
       const lateMs = (ns: number): number => Math.max(0, (Number.isFinite(ns) ? ns : 0) / 1e6 - loopDelayResolutionMs);
       metrics.gauge(['runtime', 'event_loop_late_p99_ms'], lateMs(loopDelay.percentile(99)));
       metrics.gauge(['runtime', 'event_loop_late_max_ms'], lateMs(loopDelay.max));

@@ -1,17 +1,17 @@
 /**
- * Where counters and timings are gathered: ten-second intervals, the last complete one readable as `/v1/agent/metrics`,
- * and beside them Prometheus text and statsd lines where configured. The interval ends by a timer, not by looking at
- * the clock at each observation, so that an observation costs one map look-up.
+ * Aggregates metrics in ten-second intervals. `/v1/agent/metrics` returns the last complete interval, and observations
+ * also go to Prometheus and statsd if configured. A timer ends each interval, so an observation needs no clock read and
+ * costs one map lookup.
  */
 import type { Clock, Logger, MetricLabels, Metrics, Timer } from '../../interfaces/index.ts';
 import { PrometheusRegistry } from './prometheus.ts';
 
-/** Length of an interval, ms; fixed, as dashboards compute with it (Rate = Sum / 10). */
+/** The interval length, in ms. It is fixed, because dashboards rely on it (Rate = Sum / 10). */
 export const metricsIntervalMs = 10_000;
 
 /**
- * Different names and label values in one interval. Far above what an agent has by itself (about 200); what exceeds it
- * (a label with unbounded values) is dropped and counted in the counter `telemetry.series_dropped`.
+ * The limit of distinct series in one interval. An agent normally has about 200. Further series, as from a label with
+ * unbounded values, are dropped and counted in `telemetry.series_dropped`.
  */
 export const metricsSeriesMax = 10_000;
 
@@ -21,19 +21,22 @@ export interface MetricsOptions {
   readonly logger?: Logger;
   /** First part of each name, `metrics_prefix`; default `consul`. */
   readonly prefix?: string;
-  /** Stands after the prefix in gauges; null leaves it away (`disable_hostname`). */
+  /** Follows the prefix in gauge names. With null it is omitted (`disable_hostname`). */
   readonly hostName: string | null;
-  /** `prefix_filter`: `+name` lets pass, `-name` drops; the longest matching rule decides, over the full dotted name. */
+  /** `prefix_filter`: `+name` allows and `-name` blocks. The longest rule that matches the full dotted name applies. */
   readonly prefixFilter?: readonly string[];
-  /** `filter_default`: what happens to names that no rule matches; default: pass. */
+  /** `filter_default`: whether names that match no rule are allowed. The default is true. */
   readonly filterDefault?: boolean;
-  /** `prometheus_retention_time`, ms: a series vanishes when it was not touched for so long; 0 or less: off. */
+  /**
+   * `prometheus_retention_time`: a series expires after this time without updates, in ms. 0 or less disables
+   * Prometheus.
+   */
   readonly prometheusRetentionMs?: number;
   /** Further receivers of each observation, such as statsd. */
   readonly outlets?: readonly MetricOutlet[];
   /** Called at the end of each interval, before it is closed, to set gauges of the process. */
   readonly collect?: (metrics: Metrics) => void;
-  /** Lines of other collectors to stand at the end of the Prometheus text. */
+  /** Returns the lines of other collectors, which are appended to the Prometheus text. */
   readonly prometheusProcess?: () => string;
 }
 
@@ -76,7 +79,7 @@ export interface IntervalAggregate {
 
 export interface MetricsSystem {
   readonly metrics: Metrics;
-  /** The last complete interval; within the first ten seconds the running one. */
+  /** Returns the last complete interval, or the current one until the first has ended. */
   readonly snapshot: () => IntervalSnapshot;
   /** Calls back with every interval that ends, until the returned function is called. */
   readonly onInterval: (callback: (interval: IntervalSnapshot) => void) => () => void;
@@ -103,13 +106,13 @@ interface Interval {
   readonly samples: Map<string, Aggregate>;
 }
 
-/** What follows from the name of a counter or sample, and where the running interval keeps it. */
+/** The cached data for a counter or sample name, including its aggregate in the current interval. */
 interface Known {
   readonly full: readonly string[];
   readonly dotted: string;
   readonly passes: boolean;
   interval: Interval | null;
-  /** Of the last observation: names that are used much come with the same labels each time. */
+  /** The labels of the last observation. Frequently used names repeat the same labels. */
   labels: MetricLabels;
   aggregate: Aggregate | null;
 }
@@ -117,7 +120,7 @@ interface Known {
 const noLabels: MetricLabels = [];
 const droppedName = ['telemetry', 'series_dropped'] as const;
 
-/** Starts gathering. The interval boundaries are whole multiples of ten seconds of wall time. */
+/** Starts collecting. Intervals are aligned to multiples of ten seconds of wall time. */
 export function createMetrics(options: MetricsOptions): MetricsSystem {
   const sink = new MetricsSink(options);
   sink.start();
@@ -233,7 +236,7 @@ class MetricsSink implements Metrics {
     return isGauge && this.#hostName !== null ? [this.#prefix, this.#hostName, ...name] : [this.#prefix, ...name];
   }
 
-  /** Names are constants of the code that counts, so what follows from one is found by the array itself. */
+  /** Callers pass constant arrays as names, so the cache is keyed by array identity. */
   #knownAs(kind: 'counters' | 'samples', name: readonly string[]): Known {
     let known = this.#known[kind].get(name);
     if (known === undefined) {
@@ -272,7 +275,7 @@ class MetricsSink implements Metrics {
     return gauges.size + counters.size + samples.size < metricsSeriesMax;
   }
 
-  /** The one series that is kept above the limit. */
+  /** Counts a dropped series. This counter is exempt from the series limit. */
   #drop(): void {
     const name = this.#fullName(droppedName, false).join('.');
     const counters = this.#current.counters;
@@ -299,7 +302,7 @@ class MetricsSink implements Metrics {
     this.#timer = this.#clock.after(metricsIntervalMs - intoInterval, () => {
       const next = this.#newInterval();
       this.#arm();
-      // The two clocks may differ by a little: a boundary that wall time has not reached yet is waited for again.
+      // The timer can fire slightly before wall time reaches the boundary. The interval then ends with the next timer.
       if (next.startMs !== this.#current.startMs) {
         this.#runCollector();
         this.#complete = this.#current;
@@ -313,7 +316,7 @@ class MetricsSink implements Metrics {
   }
 }
 
-/** NUL cannot stand in a name or label, so no two series share a key. */
+/** Names and labels cannot contain NUL, so the keys are unique. */
 function seriesKey(name: string, labels: MetricLabels): string {
   let key = name;
   for (const label of labels) key += `\u0000${label.name}\u0000${label.value}`;

@@ -1,23 +1,23 @@
 /**
- * Observations as statsd or DogStatsD datagrams (`statsd_address`, `dogstatsd_addr`). Lines are gathered into datagrams
- * that fit an Ethernet frame; a datagram nobody receives is lost, which is what statsd means by fire and forget.
+ * Sends metrics as statsd or DogStatsD datagrams (`statsd_address`, `dogstatsd_addr`). Lines are batched into datagrams
+ * that fit an Ethernet frame, and lost datagrams are not resent.
  *
- * No library: `hot-shots` has sockets, timers and names of its own, and writing a line is the small part.
+ * `hot-shots` is not used, because it brings its own sockets, timers and naming, and formatting a line is trivial.
  */
 import { createSocket } from 'node:dgram';
 import { connect, type Socket } from 'node:net';
 import type { Clock, MetricLabels, Timer } from '../../interfaces/index.ts';
 import type { MetricOutlet } from './sink.ts';
 
-/** Payload of a datagram, bytes: below the usual 1500 minus headers, also inside overlays (MTU 1450). */
+/** The maximum payload, in bytes. With headers it fits an MTU of 1500, and also the 1450 of overlay networks. */
 const datagramBytesMax = 1400;
-/** A line waits at most so long for others, ms. */
+/** The maximum batching delay, in ms. */
 const flushMs = 100;
 
 export interface StatsdOptions {
   readonly clock: Clock;
   readonly send: (datagram: string) => void;
-  /** DogStatsD: labels become tags, and these tags (`dogstatsd_tags`) stand on every line. Absent: plain statsd. */
+  /** Enables DogStatsD, in which labels become tags. These tags (`dogstatsd_tags`) are added to every line. */
   readonly dogTags?: readonly string[];
 }
 
@@ -49,16 +49,16 @@ export function createStatsdOutlet({ clock, send, dogTags }: StatsdOptions): Met
   };
 }
 
-/** Characters with a meaning in a line must not come from a name or value. */
+/** Replaces the protocol's separator characters in names and values. */
 const clean = (part: string): string => part.replaceAll(/[:|@#\s]/g, '_');
 const cleanTag = (tag: string): string => tag.replaceAll(/[|,\s]/g, '_');
 
-/** Bytes that wait for a statsite that takes none; above, lines are lost. */
+/** The write buffer limit for a stalled statsite server, in bytes. Further lines are dropped. */
 const statsiteBytesMax = 1024 * 1024;
 
 /**
- * The same lines over TCP to `host:port` (`statsite_address`). A connection that fails is made anew with the next lines;
- * those that find none are lost. It does not keep the process alive.
+ * Sends the same lines over TCP to `host:port` (`statsite_address`). After a failure, the next send reconnects, and the
+ * lines in between are lost. The socket does not keep the process alive.
  */
 export function openStatsiteSocket(address: string): { send(lines: string): void; close(): void } {
   const { host, port } = endpointOf(address);
@@ -70,7 +70,7 @@ export function openStatsiteSocket(address: string): { send(lines: string): void
         opened.unref();
         opened.on('error', () => {});
         opened.on('close', () => (socket = undefined));
-        // What it may say is of no interest, but has to be read.
+        // Incoming data is irrelevant, but it has to be drained.
         opened.resume();
         socket = opened;
       }

@@ -1,4 +1,4 @@
-/** Where figures go: kept for whoever asks, and sent where the configuration says. */
+/** Sets up metrics collection and the configured exporters. */
 import { hostname } from 'node:os';
 import type { Config } from '../../config/index.ts';
 import type { Clock, Logger } from '../../interfaces/index.ts';
@@ -16,7 +16,7 @@ interface StatsdConnection {
   close(): void;
 }
 
-/** Begins to measure this process. */
+/** Starts collecting the metrics of this process. */
 export function openTelemetry(config: Config['telemetry'], clock: Clock, logger: Logger): Telemetry {
   const { metricsPrefix, disableHostname, allowedPrefixes, blockedPrefixes, filterDefault, prometheusRetentionMs } =
     config;
@@ -26,7 +26,7 @@ export function openTelemetry(config: Config['telemetry'], clock: Clock, logger:
     clock,
     logger,
     prefix: metricsPrefix,
-    // As the peer: host names only where metrics of several hosts come together.
+    // As in Consul, the host name is added only if metrics are exported to a system that serves several hosts.
     hostName: disableHostname || (statsd.length === 0 && prometheusRetentionMs <= 0) ? null : hostname(),
     prefixFilter: [...allowedPrefixes.map((name) => `+${name}`), ...blockedPrefixes.map((name) => `-${name}`)],
     filterDefault,

@@ -1,7 +1,6 @@
 /**
- * The way to web servers outside, which some networks allow through a proxy alone. It is named by `HTTPS_PROXY` and
- * `NO_PROXY`, as for other programs. This machine and link-local addresses are never asked through one: metadata
- * services give keys to whoever seems to ask from here.
+ * Selects the proxy for outgoing HTTPS requests from `HTTPS_PROXY` and `NO_PROXY`. Loopback and link-local addresses
+ * never use a proxy, because metadata services return the credentials of the machine that connects to them.
  */
 import type { Agent } from 'node:http';
 import { BlockList, isIP, isIPv6 } from 'node:net';
@@ -15,7 +14,7 @@ near.addSubnet('fe80::', 10, 'ipv6');
 /** EC2's metadata over IPv6. */
 near.addSubnet('fd00:ec2::', 32, 'ipv6');
 
-/** False: a connection of its own, straight there. Plain HTTP is asked of neighbours, and always straight. */
+/** Returns a proxy agent, or `false` for a direct connection. Plain HTTP never uses the proxy. */
 export async function wayTo(url: string): Promise<Agent | false> {
   const { protocol, hostname } = new URL(url);
   const host = hostname.replace(/^\[|\]$/g, '');

@@ -1,6 +1,6 @@
 /**
- * Addresses of interfaces that are up with nobody on them, which Node does not list: `docker0` before the first
- * container starts. The kernel's own tables have them: a route to each interface's network, and the host's addresses.
+ * Finds the addresses of interfaces that are up but have no carrier, such as `docker0` before the first container
+ * starts. Node.js does not list them, so they are derived from the kernel's routes and local addresses.
  */
 import type { InterfaceAddress } from '../../model/index.ts';
 
@@ -9,9 +9,9 @@ const isUp = 1;
 const local = /\|-- (\d+\.\d+\.\d+\.\d+)\n\s*\/32 host LOCAL/g;
 
 /**
- * @param routes text of `/proc/net/route`
- * @param trie text of `/proc/net/fib_trie`
- * @param listed what Node lists
+ * @param routes the content of `/proc/net/route`.
+ * @param trie the content of `/proc/net/fib_trie`.
+ * @param listed the interfaces that Node.js lists.
  */
 export function idleInterfaces(
   routes: string,
@@ -42,6 +42,6 @@ export function idleInterfaces(
     });
 }
 
-/** The kernel writes addresses as the processor holds them, lowest byte first. */
+/** The kernel prints addresses in host byte order, which is little-endian. */
 const kernelNumber = (hex: string): number => Buffer.from(hex, 'hex').readUInt32LE();
 const numberOf = (address: string): number => Buffer.from(address.split('.').map(Number)).readUInt32BE();

@@ -1,6 +1,6 @@
 /**
- * The host's interface addresses in the project's form. Node lists only interfaces that are up and running, with at
- * least one address; that is also what can be advertised.
+ * Lists the host's interface addresses. Node.js reports only interfaces that are up, running and have an address, which
+ * are also the ones that can be advertised.
  */
 import { readFileSync } from 'node:fs';
 import { networkInterfaces, type NetworkInterfaceInfo } from 'node:os';
@@ -12,7 +12,7 @@ export function listInterfaces(): readonly InterfaceAddress[] {
   return toInterfaceAddresses(networkInterfaces());
 }
 
-/** The same from Node's document; separate so that other machines' interfaces can be tested. */
+/** Converts the result of `os.networkInterfaces()`. It is separate so that tests can supply their own interfaces. */
 export function toInterfaceAddresses(
   interfaces: Readonly<Record<string, readonly NetworkInterfaceInfo[] | undefined>>,
 ): readonly InterfaceAddress[] {
@@ -29,8 +29,8 @@ export function toInterfaceAddresses(
 }
 
 /**
- * Name of the interface the IPv4 default route leads through, for address templates; undefined without one, or where
- * the kernel has no `/proc/net/route`.
+ * Returns the interface of the IPv4 default route, for address templates. The result is undefined without a default
+ * route or without `/proc/net/route`.
  */
 export function findDefaultInterface(): string | undefined {
   try {

@@ -1,4 +1,4 @@
-/** Host names as the system resolves them: hosts file, then DNS. */
+/** Resolves host names with the system resolver (hosts file, then DNS). */
 import { lookup } from 'node:dns/promises';
 
 /** All addresses of a host, in the system's order. @throws Error when there is none. */

@@ -1,4 +1,4 @@
-/** What went wrong with a socket, in the words people look up (Go's, which are the C library's). */
+/** Returns Go's message for a socket error, which is the text that users search for. */
 export function socketProblem(error: NodeJS.ErrnoException): string {
   switch (error.code) {
     case 'ECONNREFUSED':

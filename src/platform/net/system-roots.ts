@@ -1,11 +1,11 @@
 /**
- * The authorities that this machine trusts, company's own included: Node alone knows only the list it was built with.
- * Found where Go programs look, so that whoever moves here from one finds the same certificates good.
+ * Loads the system's trusted CAs, including private ones, because Node.js uses only its built-in list. The search paths
+ * are Go's, so the agent accepts the same certificates as Consul.
  */
 import { readFileSync } from 'node:fs';
 import { rootCertificates } from 'node:tls';
 
-/** Of Debian, Fedora, openSUSE, older Red Hat, newer Red Hat, and Alpine. */
+/** The CA bundles of Debian, Fedora, openSUSE, older Red Hat, newer Red Hat and Alpine. */
 const bundles: readonly string[] = [
   '/etc/ssl/certs/ca-certificates.crt',
   '/etc/pki/tls/certs/ca-bundle.crt',
@@ -15,7 +15,7 @@ const bundles: readonly string[] = [
   '/etc/ssl/cert.pem',
 ];
 
-/** PEM; undefined where the system has none of its own, and Node's list serves. */
+/** Returns the roots as PEM, or undefined if the system has no bundle and the list of Node.js applies. */
 export function systemRoots(env: Readonly<Record<string, string | undefined>>): readonly string[] | undefined {
   const given = env['SSL_CERT_FILE'];
   const [own] = (given ? [given] : bundles).flatMap(read);

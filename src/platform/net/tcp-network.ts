@@ -1,11 +1,11 @@
-/** Real streams: TCP with both halves closed on their own, and back-pressure both ways. */
+/** Implements {@link StreamNetwork} over TCP, with half-close and backpressure in both directions. */
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import type { Endpoint, Stream, StreamEvents, StreamListener, StreamNetwork } from '../../interfaces/index.ts';
 import { hostPort } from '../../lib/index.ts';
 import { socketProblem } from './socket-errors.ts';
 import { plainAddress } from './udp-network.ts';
 
-/** Connections the kernel holds until they are accepted. */
+/** The listen backlog. */
 const backlog = 1_024;
 
 export class TcpNetwork implements StreamNetwork {
@@ -64,7 +64,7 @@ export class TcpNetwork implements StreamNetwork {
       );
       server.listen({ host: at.address, port: at.port, backlog, exclusive: true }, () => {
         server.removeAllListeners('error');
-        // A failed accept (out of descriptors) concerns that connection only.
+        // A failed accept, for example without free descriptors, affects only that connection.
         server.on('error', () => {});
         resolve({ local: { address: at.address, port: portOf(server) }, close: () => closeServer(server) });
       });
@@ -79,13 +79,13 @@ function portOf(server: Server): number {
 
 function closeServer(server: Server): Promise<void> {
   return new Promise((resolve) => {
-    // It would wait for the connections; those live on by themselves.
+    // The close callback would wait for the open connections, which outlive the listener.
     server.close(() => {});
     resolve();
   });
 }
 
-/** A socket of the net module, or one that TLS made of it. */
+/** Wraps a TCP or TLS socket. */
 export class TcpStream implements Stream {
   readonly local: Endpoint;
   readonly remote: Endpoint;
@@ -98,8 +98,8 @@ export class TcpStream implements Stream {
   #isGathering = false;
 
   /**
-   * @param socket connected, paused.
-   * @param ends where it leads, for a socket that does not know.
+   * @param socket a connected, paused socket.
+   * @param ends the addresses, for a socket that does not report them.
    */
   constructor(socket: Socket, ends: Pick<Stream, 'local' | 'remote'> = endsOf(socket)) {
     this.#socket = socket;
@@ -130,7 +130,7 @@ export class TcpStream implements Stream {
     if (this.#isClosed) queueMicrotask(() => this.#deliverClose());
   }
 
-  /** What is written in one turn of the event loop leaves together: many calls at a time cost one system call. */
+  /** Writes within one tick are corked, so that many concurrent RPCs cost one system call. */
   write(bytes: Uint8Array): boolean {
     const socket = this.#socket;
     if (socket.destroyed || socket.writableEnded) return true;
@@ -157,7 +157,7 @@ export class TcpStream implements Stream {
   }
 
   destroy(): void {
-    // The last words of a protocol are written just before.
+    // A protocol's final message is often written just before the stream is destroyed, so it is flushed first.
     this.#send();
     this.#socket.destroy();
   }

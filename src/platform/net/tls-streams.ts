@@ -1,6 +1,6 @@
 /**
- * TLS over streams that exist already: both sides of port 8300 say a byte in plain first. Node's own TLS runs on a
- * duplex made of the stream, and its result is a stream again.
+ * Upgrades existing streams to TLS, because the protocol on port 8300 begins with a plain-text byte. The stream is
+ * wrapped in a Duplex for the TLS module of Node.js, and the resulting socket is wrapped as a stream again.
  */
 import { Duplex } from 'node:stream';
 import { connect, createServer, type DetailedPeerCertificate, type Server, type TLSSocket } from 'node:tls';
@@ -8,7 +8,7 @@ import type { Stream, TlsClient, TlsServer, TlsStream } from '../../interfaces/i
 import { TcpStream } from './tcp-network.ts';
 
 export interface TlsIdentity {
-  /** PEM of the authorities that peers' certificates must come from; "" when there is none. */
+  /** The CAs for verifying peers as PEM, or "" for none. */
   readonly ca: string;
   /** PEM, with the chain; "" when there is none. */
   readonly cert: string;
@@ -17,11 +17,11 @@ export interface TlsIdentity {
 }
 
 export interface TlsSettings {
-  /** Asked for at each handshake, so that a renewed certificate counts from the next one on. */
+  /** Called for each handshake, so that a renewed certificate applies to the next connection. */
   readonly identity: () => TlsIdentity;
-  /** `tls_min_version`, in Node's words. */
+  /** `tls_min_version` as a Node.js version name. */
   readonly minVersion?: 'TLSv1' | 'TLSv1.1' | 'TLSv1.2' | 'TLSv1.3';
-  /** `tls_cipher_suites`, in OpenSSL's words, divided by colons. */
+  /** `tls_cipher_suites` as colon-separated OpenSSL names. */
   readonly ciphers?: string;
 }
 
@@ -51,8 +51,8 @@ export function createTlsClient(settings: TlsSettings): TlsClient {
 
 export function createTlsServer(settings: TlsSettings): TlsServer {
   /**
-   * Node's server tells which handshake ended, but not of which connection it was: each runs one at a time and waits
-   * here for the next. They never listen.
+   * A pool of idle TLS servers, which never listen. The events of a Node.js server do not identify the underlying
+   * connection, so each server handles one handshake at a time.
    */
   const free = new Map<string, Server[]>();
   return {
@@ -63,7 +63,7 @@ export function createTlsServer(settings: TlsSettings): TlsServer {
     accept: async (stream, { clientCertificate, alpn, timeoutMs }) => {
       const identity = settings.identity();
       const kind = JSON.stringify([identity, clientCertificate, alpn]);
-      // Those of an identity that was replaced are not asked for again.
+      // Servers with a replaced identity are no longer needed.
       for (const other of free.keys()) if (!other.startsWith(`[${JSON.stringify(identity)}`)) free.delete(other);
       const waiting = free.get(kind) ?? [];
       free.set(kind, waiting);
@@ -82,7 +82,7 @@ export function createTlsServer(settings: TlsSettings): TlsServer {
         server.once('tlsClientError', reject);
         server.emit('connection', duplex);
       });
-      // One whose handshake failed is left: it might still tell of that one when the next is under way.
+      // A server whose handshake failed is not reused, because it could emit a late error during the next handshake.
       server.removeAllListeners('tlsClientError');
       waiting.push(server);
       return made;
@@ -110,7 +110,7 @@ async function handshake(
   try {
     const socket = await new Promise<TLSSocket>((resolve, reject) => {
       timer = setTimeout(() => reject(new Error('TLS handshake timeout')), timeoutMs);
-      // Behind a duplex that is no socket, Node's TLS does not notice by itself that the peer is gone.
+      // On a Duplex that is not a socket, the TLS module does not detect a disconnect by itself.
       for (const over of ['end', 'close']) duplex.once(over, () => reject(new Error('EOF')));
       run(resolve, reject);
     });
@@ -147,7 +147,7 @@ class TlsSocketStream extends TcpStream implements TlsStream {
   }
 }
 
-/** Ends its half of the connection below TLS, once everything written has left. */
+/** Half-closes the underlying connection, not the TLS session, after all writes have been flushed. */
 class OutsideEndingStream extends TlsSocketStream {
   readonly #socket: TLSSocket;
   readonly #under: Stream;
@@ -170,7 +170,7 @@ class OutsideEndingStream extends TlsSocketStream {
   }
 }
 
-/** A stream as Node's TLS wants it. */
+/** Adapts a stream to the Duplex that the TLS module requires. */
 class StreamDuplex extends Duplex {
   readonly #stream: Stream;
   #drained: (() => void) | undefined;
@@ -179,7 +179,7 @@ class StreamDuplex extends Duplex {
   #wasRead = false;
 
   constructor(stream: Stream) {
-    // Its close ends TLS at once, with what nobody has read yet: it must not come by itself.
+    // Destroying the Duplex ends TLS at once and discards unread data, so it must not happen automatically.
     super({ allowHalfOpen: true, autoDestroy: false });
     this.#stream = stream;
     stream.subscribe({
@@ -198,7 +198,7 @@ class StreamDuplex extends Duplex {
     });
   }
 
-  /** Whoever reads TLS has come to its end. */
+  /** Called when the TLS stream has been read to its end. */
   wasRead(): void {
     this.#wasRead = true;
     if (this.#closed) this.destroy();

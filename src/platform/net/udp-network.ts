@@ -1,6 +1,6 @@
 /**
- * Real packets. Gossip comes in bursts, so the kernel is asked for a large buffer; what does not fit there is lost,
- * which the protocols above expect.
+ * Implements {@link DatagramNetwork} over UDP. Gossip comes in bursts, so a large receive buffer is requested. Packets
+ * that overflow it are lost, which the gossip protocol tolerates.
  */
 import { createSocket, type RemoteInfo } from 'node:dgram';
 import { isIPv4, isIPv6 } from 'node:net';
@@ -8,7 +8,7 @@ import type { DatagramNetwork, DatagramSocket, Endpoint } from '../../interfaces
 import { hostPort } from '../../lib/index.ts';
 import { socketProblem } from './socket-errors.ts';
 
-/** Receive buffer to ask for, bytes; the kernel gives what `net.core.rmem_max` allows. */
+/** The requested receive buffer, in bytes. The kernel caps it at `net.core.rmem_max`. */
 const receiveBufferBytes = 2 * 1024 * 1024;
 
 const mappedPrefix = '::ffff:';
@@ -18,7 +18,7 @@ export class UdpNetwork implements DatagramNetwork {
     const isV6 = isIPv6(at.address);
     const socket = createSocket({
       type: isV6 ? 'udp6' : 'udp4',
-      // Addresses are literals here; the default would take a detour through the resolver for every packet.
+      // All addresses are IP literals, and the default lookup would call the resolver for every packet.
       lookup: (host, _options, callback) => callback(null, host, isV6 ? 6 : 4),
     });
     return new Promise((resolve, reject) => {
@@ -28,7 +28,7 @@ export class UdpNetwork implements DatagramNetwork {
       });
       socket.bind({ address: at.address, port: at.port, exclusive: true }, () => {
         socket.removeAllListeners('error');
-        // After binding only sends fail, and those are reported to nobody: the packet is lost.
+        // After binding, only sends can fail, and a failed send is treated as a lost packet.
         socket.on('error', () => {});
         growReceiveBuffer(socket);
         socket.on('message', (packet: Buffer, from: RemoteInfo) =>
@@ -62,12 +62,12 @@ function growReceiveBuffer(socket: ReturnType<typeof createSocket>): void {
       socket.setRecvBufferSize(bytes);
       return;
     } catch {
-      // Too much for this kernel: half of it.
+      // The kernel rejected this size, so the loop tries half of it.
     }
   }
 }
 
-/** IPv4 that came in on an IPv6 socket is IPv4. */
+/** Converts an IPv4-mapped IPv6 address to IPv4. */
 export function plainAddress(address: string): string {
   return address.startsWith(mappedPrefix) && isIPv4(address.slice(mappedPrefix.length))
     ? address.slice(mappedPrefix.length)

@@ -1,10 +1,10 @@
 /**
- * Loads the parts that the program is built in (deploy/build/build.mjs), each when it is first needed. Compiling is most of what
- * a start costs, so what V8 has compiled is kept for the next one. Short commands need no part but the first, so what
- * loading takes of Node is loaded with the second.
+ * Lazily loads the chunks of the bundle (see deploy/build/build.mjs). Compilation dominates the start-up time, so V8's
+ * compiled code is cached for the next start. Short commands need only the first chunk, so the Node.js modules for
+ * loading are required only with the second.
  *
- * Paths are put together without node:path, here and in the cache: it looks at every letter, for which V8 starts its
- * optimising compiler in a command that is over before that is done.
+ * This file and the code cache build paths without node:path. Its per-character loops start V8's optimising compiler,
+ * which takes longer than a short command runs.
  */
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import type { Script } from 'node:vm';
@@ -16,7 +16,7 @@ interface Part {
   readonly script: Script;
 }
 
-/** Wrapper of a part: Node's own names for a module, and the way to further parts. */
+/** The wrapper function of a chunk. It takes the CommonJS module variables and a loader for other chunks. */
 type Run = (
   exports: unknown,
   require: NodeJS.Require,
@@ -26,26 +26,28 @@ type Run = (
   load: (name: string) => unknown,
 ) => void;
 
-/** How a part asks for another in the text that the build makes. */
+/** The text with which a built chunk loads another chunk. */
 const askedFor = 'portolanLoadPart("';
 
 const loaded = new Map<string, { exports: unknown }>();
-/** Name → open file of parts that may be asked for later: an upgrade may have replaced the folder by then. */
+/**
+ * The open descriptors of chunks that may be loaded later, because an upgrade can replace the directory before then.
+ */
 const held = new Map<string, number>();
-/** Parts of this start that were compiled anew; undefined once they are kept. */
+/** The chunks that were compiled without a cache hit. It is undefined once they have been saved. */
 let compiled: Part[] | undefined;
 let cache: CodeCache | undefined;
 
 /**
- * What the part exports; it runs once.
- * @param folder where the parts are.
+ * Runs a chunk once and returns its exports.
+ * @param folder the directory of the chunks.
  */
 export function loadPart(folder: string, name: string): unknown {
   const known = loaded.get(name);
   if (known !== undefined) return known.exports;
   const filename = `${folder}/${name}`;
   const source = readPart(filename, name);
-  // The first one asks for others at once or never.
+  // The first chunk loads other chunks either immediately or never.
   if (loaded.size > 0) holdAskedFor(folder, source);
   if (cache === undefined) {
     cache = new CodeCache(foldersOf(folder, process.env));
@@ -53,7 +55,7 @@ export function loadPart(folder: string, name: string): unknown {
     process.once('exit', keepCompiled);
   }
   const cachedData = cache.read(name, source);
-  // Parts are ASCII.
+  // Chunks are ASCII.
   const script = new (process.getBuiltinModule('node:vm').Script)(source.toString('latin1'), {
     filename,
     ...(cachedData && { cachedData }),
@@ -66,7 +68,7 @@ export function loadPart(folder: string, name: string): unknown {
   return module.exports;
 }
 
-/** Parts have their packages in them: what they ask for is Node's own, but for what somebody may have installed. */
+/** Chunks bundle their packages, so they require only Node.js built-ins and optional packages that a user installed. */
 function requireFor(filename: string): NodeJS.Require {
   const require = (id: string): unknown =>
     process.getBuiltinModule(id) ?? process.getBuiltinModule('node:module').createRequire(filename)(id);
@@ -84,7 +86,7 @@ function readPart(filename: string, name: string): Buffer {
   }
 }
 
-/** Opens the parts that this one may load. */
+/** Opens the chunks that this chunk may load. */
 function holdAskedFor(folder: string, source: Buffer): void {
   for (let at = source.indexOf(askedFor); at !== -1; at = source.indexOf(askedFor, at + 1)) {
     const start = at + askedFor.length;
@@ -93,14 +95,14 @@ function holdAskedFor(folder: string, source: Buffer): void {
     try {
       held.set(name, openSync(`${folder}/${name}`, 'r'));
     } catch {
-      // Whoever needs it hears of it.
+      // The error is reported if the chunk is ever loaded.
     }
   }
 }
 
 /**
- * Keeps what was compiled since the start, with the functions that have been used by now: those that the next one needs,
- * if this one is over. Flags of V8 must not have changed (gc-tuning.ts): it takes code back only with the same ones.
+ * Saves the compiled code, including the functions that have run so far, which the next start needs too. It must run
+ * before V8 flags change (gc-tuning.ts), because V8 accepts cached code only with the same flags.
  */
 export function keepCompiled(): void {
   for (const { name, source, script } of compiled ?? []) cache?.write(name, source, () => script.createCachedData());

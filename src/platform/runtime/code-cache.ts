@@ -1,7 +1,7 @@
 /**
- * Compiled code of the program's parts, beside the program or in the user's folder for caches. V8 runs what it is given
- * without looking at it closely, so only files come back that nobody else could have written, whole, and for exactly
- * this source. Without one everything works, only slower; so nothing here fails.
+ * Caches V8's compiled code for the bundle's chunks, next to the program or in the user's cache directory. V8 does not
+ * validate cached code, so a file is used only if no other user could have written it, it is intact and it matches the
+ * source exactly. The cache affects only speed, so all errors are ignored.
  */
 import {
   closeSync,
@@ -17,34 +17,34 @@ import {
 } from 'node:fs';
 
 /**
- * What a small source's code is sealed with, so that it comes back only whole and for this source: source and code once
- * more. Loading node:crypto for a checksum would take longer than the code saves.
+ * Up to this size, the integrity trailer is a copy of the source and the code. Loading node:crypto for a checksum would
+ * take longer than the cache saves.
  */
 const smallSourceBytesMax = 128 * 1024;
-/** Of the checksum that seals the code of larger ones. */
+/** The size of the checksum that larger sources use. */
 const checksumBytes = 16;
-/** Others may read: one user makes the cache of an image, another runs the agent. */
+/** The files are world-readable, because one user builds an image's cache and another runs the agent. */
 const fileMode = 0o644;
 const othersMayWrite = 0o022;
 
 export interface CacheFolder {
   readonly path: string;
-  /** Who may have written what is there, besides root. */
+  /** The user who, besides root, is trusted to own the files. */
   readonly owner: number;
-  /** Whether this user may make the folder and write to it. */
+  /** Whether the current user may create the directory and write to it. */
   readonly isOurs: boolean;
 }
 
-/** Where caches are looked for, in order, and written to: the first that is ours. */
+/** Returns the cache directories in search order. The first that the current user owns is used for writing. */
 export function foldersOf(program: string, env: NodeJS.ProcessEnv): readonly CacheFolder[] {
   const user = process.getuid?.();
-  // Without users there is no telling who has written a file.
+  // Without user IDs, the owner of a file cannot be verified.
   if (user === undefined) return [];
   const home = env.XDG_CACHE_HOME || (env.HOME && `${env.HOME}/.cache`);
   const beside = ownerOf(program);
   const folders: CacheFolder[] = [];
   if (beside !== undefined) folders.push({ path: `${program}/cache`, owner: beside, isOurs: beside === user });
-  // `sudo` may keep HOME, and some give services one that is everybody's.
+  // The owner is checked, because `sudo` may preserve HOME and some services have a shared one.
   if (home && ownerOf(env.XDG_CACHE_HOME || env.HOME!) === user) {
     folders.push({ path: `${home}/portolan`, owner: user, isOurs: true });
   }
@@ -58,7 +58,7 @@ export class CodeCache {
     this.#folders = folders;
   }
 
-  /** The code kept for the part with this source, if there is any that can be trusted. */
+  /** Returns the cached code for a chunk with this source, if a trusted file exists. */
   read(part: string, source: Uint8Array): Buffer | undefined {
     for (const { path, owner } of this.#folders) {
       const kept = readTrusted(`${path}/${part}${made}`, owner);
@@ -68,7 +68,7 @@ export class CodeCache {
     return undefined;
   }
 
-  /** Keeps code for the next start where this user may; `make` is called only then. */
+  /** Saves code for the next start. `make` is called only if there is a writable directory. */
   write(part: string, source: Uint8Array, make: () => Uint8Array): void {
     const folder = this.#folders.find(({ isOurs }) => isOurs);
     if (folder === undefined) return;
@@ -82,7 +82,7 @@ export class CodeCache {
     try {
       const code = make();
       writeFileSync(draft, Buffer.concat([code, ...sealOf(source, code)]), { flag: 'wx', mode: fileMode });
-      // All at once: another start may be reading.
+      // The rename is atomic, because another process may be reading the file.
       renameSync(draft, `${folder.path}/${name}`);
       for (const other of readdirSync(folder.path)) {
         if (isFormer(other, part)) rmSync(`${folder.path}/${other}`, { force: true });
@@ -97,27 +97,27 @@ function removeDraft(path: string): void {
   try {
     rmSync(path, { force: true });
   } catch {
-    // The directory is not accessible, so the draft was not created.
+    // The directory is not accessible, so the temporary file was not created.
   }
 }
 
-/** V8 takes back only what the same version has made. */
+/** V8 accepts only code that the same version has compiled. */
 const made = `.${process.version}-${process.arch}.bin`;
 
-/** Whether the file is of another build of the part, `agent-3F2A.cjs` and `agent-77B0.cjs`. */
+/** Whether the file belongs to another build of the chunk, such as `agent-3F2A.cjs` and `agent-77B0.cjs`. */
 function isFormer(file: string, part: string): boolean {
   const anyBuild = part.slice(0, part.lastIndexOf('-') + 1);
   return file.endsWith(made) && file.startsWith(anyBuild) && !file.startsWith(part);
 }
 
-/** What stands behind the code in its file. */
+/** Returns the integrity trailer that follows the code in the file. */
 function sealOf(source: Uint8Array, code: Uint8Array): readonly Uint8Array[] {
   return source.length <= smallSourceBytesMax ? [source, code] : [checksum(source, code)];
 }
 
 /**
- * GMAC under a key that is no secret: it finds damage, and who may write the file is seen to apart. SHA-256 is a tenth of
- * the agent's start on processors that have no instructions for it.
+ * Computes a GMAC with a public key. It only detects corruption, and file ownership is checked separately. SHA-256
+ * would take a tenth of the start-up time on CPUs without SHA instructions.
  */
 function checksum(source: Uint8Array, code: Uint8Array): Uint8Array {
   const { createCipheriv } = process.getBuiltinModule('node:crypto');
@@ -126,7 +126,7 @@ function checksum(source: Uint8Array, code: Uint8Array): Uint8Array {
   return mac.getAuthTag();
 }
 
-/** The code in the file, if its seal is right. */
+/** Returns the code in the file if its trailer is valid. */
 function unsealed(kept: Buffer, source: Uint8Array): Buffer | undefined {
   const isSmall = source.length <= smallSourceBytesMax;
   const codeBytes = isSmall ? (kept.length - source.length) / 2 : kept.length - checksumBytes;

@@ -1,41 +1,39 @@
 /**
- * A small heap while there is little to do, a fast one under load. An agent sits idle on most hosts, and there its
- * memory is what it costs. Under load the same thrift makes it collect ever again what a larger young generation lets
- * die by itself: a quarter of the processor time of an answer. V8 asks for the flag at each collection, so it may
- * change while the process runs.
+ * Tunes V8 for a small heap while the agent is idle and for speed under load. Most agents are idle, so memory is their
+ * main cost. Under load, low-memory mode repeatedly collects objects that would die in a larger young generation, which
+ * takes a quarter of a request's CPU time. V8 reads the flags on each collection, so they can change at run time.
  */
-/** How often the load is looked at (ms); the first look comes when compiled code has been kept (chunk-loader.ts). */
+/** The load sampling interval, in ms. The first sample comes after the code cache has been saved (chunk-loader.ts). */
 const lookMs = 1_000;
-/** Share of the time the event loop has work from which on, for so many looks in a row, speed matters more. */
+/** Fast mode starts when event loop utilization is at least this high for this many consecutive samples. */
 export const busyShare = 0.4;
 export const busyLooks = 3;
-/** Below it for so many looks in a row, memory does again. */
+/** Low-memory mode resumes when utilization is below this for this many consecutive samples. */
 export const calmShare = 0.2;
 export const calmLooks = 10;
 /**
- * What the heap may hold for thrift to be worth it (bytes); an idle agent's holds less than half of it. Thrift collects
- * everything each time the heap has grown by a third: with a large state that takes tens of milliseconds, and while
- * such a state comes in it happens by the dozen.
+ * The largest heap for low-memory mode, in bytes. An idle agent uses less than half of it. The mode runs a major GC
+ * whenever the heap grows by a third. With a large state, each takes tens of ms, and a bulk load triggers dozens.
  */
 export const thriftyBytesMax = 64 * 1024 * 1024;
 
 /**
- * Two collections of everything within this time mean that a state is coming in, and thrift ends at once (ms). It would
- * go on so until the load shows, three times a second for up to 35 ms.
+ * Two major GCs within this window indicate a bulk load and end low-memory mode at once, in ms. Otherwise they would
+ * continue three times a second, for up to 35 ms each, until the load samples react.
  */
 export const refillMs = 1_000;
 
 /**
- * Largest share of what the heap holds that the young generation may have. V8 enlarges it by all that ever outlived a
- * collection: with time it has 64 MB in every agent that is asked much, and keeps them. Where much is in memory, much
- * outlives at a time, and collecting it in a small space takes several times as long.
+ * The maximum size of the young generation as a fraction of the used heap. V8 grows it by the cumulative survivor size
+ * and does not shrink it, so every busy agent would reach 64 MB. A large heap needs a larger one, because many objects
+ * survive at once and collecting them in a small space takes several times as long.
  */
 const youngShareMax = 1 / 8;
-/** What it may have in any case (bytes): with 4 MB a write costs up to a fifth more. */
+/** The young generation may always grow to this size, in bytes. With 4 MB, a write costs up to 20% more. */
 const youngBytesLeast = 16 * 1024 * 1024;
 /**
- * And at most (bytes), as on Node.js 20. When a long list is made all of it outlives, and is copied in one pause: some 15 ms
- * at this size, up to 60 at the size that Node.js 24 allows.
+ * Its upper limit, in bytes, as on Node.js 20. While a long list is built, all objects survive and are copied in one
+ * pause. That takes about 15 ms at this size, and up to 60 ms at the size that Node.js 24 allows.
  */
 const youngBytesMax = 32 * 1024 * 1024;
 
@@ -49,13 +47,13 @@ export function isGcTuningEnabled(nodeVersion: string, env: NodeJS.ProcessEnv): 
 }
 
 export type HeapMode = 'small' | 'fast';
-/** With `short pauses` the heap is never thrifty: what comes to a thrifty one without warning meets a long collection. */
+/** `short pauses` never uses low-memory mode, in which a sudden bulk load would cause a long collection. */
 export type HeapAim = 'little memory' | 'short pauses';
 
 /**
- * Eight seconds after a start, and after much work, V8 cleans up, and again a moment later. The second time finds next to
- * nothing, and the two are most of what an idle agent costs. The flag against it, by Node's major version: others may
- * not know it, and would say so.
+ * V8's memory reducer runs eight seconds after start-up or a busy period, and again shortly afterwards. The second run
+ * frees almost nothing, and the two cause most of an idle agent's CPU time. These flags disable the second run. They
+ * are listed by major Node.js version, because other versions may print an error for an unknown flag.
  */
 const cleanUpOnce: Readonly<Record<string, string>> = {
   20: '--memory-reducer-single-gc',
@@ -64,29 +62,29 @@ const cleanUpOnce: Readonly<Record<string, string>> = {
 };
 
 /**
- * By how much a fast heap may grow between two collections of everything (percent); V8 would allow 100 to 300 by the load.
- * It is the same for every size: V8 works its limit out again between collections, and when that falls below what the heap
- * holds by then, it marks all that is left in one pause (60 to 115 ms with 80 MB, against 15 to 30).
+ * The heap growth between two major GCs in fast mode, in percent. V8 would choose 100 to 300, depending on load. The
+ * value is fixed, because V8 recomputes its limit between collections. If the limit falls below the used heap, all
+ * remaining marking happens in one pause (60 to 115 ms with 80 MB, instead of 15 to 30 ms).
  */
 const growthPercent = 100;
 
-/** What V8 is told of a mode. */
+/** Returns the V8 flags of a mode. */
 export function flagsOf(mode: HeapMode, nodeMajor: number): readonly string[] {
   const isFast = mode === 'fast';
   const flags = [`--${isFast ? 'no-' : ''}optimize-for-size`, `--heap-growing-percent=${isFast ? growthPercent : 0}`];
-  // V8 goes through the whole heap for each 64 MB of buffers, however large the heap is: several times for one long list
-  // that comes from another server. That of Node.js 24 can count buffers as part of the heap instead.
+  // V8 runs a major GC for every 64 MB of buffers regardless of the heap size, which is several times for one long list
+  // from another server. On Node.js 24, it can count buffers towards the heap limit instead.
   return nodeMajor === 24 ? [...flags, `--${isFast ? '' : 'no-'}external-memory-accounted-in-global-limit`] : flags;
 }
 
-/** Decides by what each look shows; begins small. */
+/** Selects the heap mode from load samples. The initial mode is `small`. */
 export class HeapPolicy {
   #mode: HeapMode = 'small';
   #busy = 0;
   #calm = 0;
   #collectedMs = Number.NEGATIVE_INFINITY;
 
-  /** @param share of the time since the last look in which there was work. */
+  /** @param share the event loop utilization since the last sample. */
   observe(share: number): void {
     this.#calm = share < calmShare ? this.#calm + 1 : 0;
     this.#busy = share >= busyShare ? this.#busy + 1 : 0;
@@ -94,7 +92,7 @@ export class HeapPolicy {
     else if (this.#calm >= calmLooks) this.#mode = 'small';
   }
 
-  /** Everything has been collected at this time, because the heap was full. */
+  /** Records a major GC that a full heap has triggered. */
   collected(atMs: number): void {
     if (atMs - this.#collectedMs < refillMs) {
       this.#mode = 'fast';
@@ -103,13 +101,13 @@ export class HeapPolicy {
     this.#collectedMs = atMs;
   }
 
-  /** @param heldBytes what the heap holds. */
+  /** @param heldBytes the used heap size. */
   modeWith(heldBytes: number): HeapMode {
     return heldBytes > thriftyBytesMax ? 'fast' : this.#mode;
   }
 }
 
-/** Whether the young generation may become twice as large as it is. */
+/** Whether the young generation may double in size. */
 export function mayYoungGrow(youngBytes: number, heldBytes: number): boolean {
   return youngBytes * 2 <= Math.min(Math.max(youngBytesLeast, heldBytes * youngShareMax), youngBytesMax);
 }
@@ -122,8 +120,9 @@ function isOfEverything(collection: object): boolean {
 }
 
 /**
- * Follows the load of this process until it ends; keeps no process alive. The first look makes the heap small: thrift
- * from the first moment would cost a tenth of the start. Measured: 149 → 91 MB with Node.js 24 beside 30 containers.
+ * Adapts the heap mode to the load for the life of the process, without keeping it alive. Low-memory mode begins with
+ * the first sample, because it would slow start-up by 10%. It reduced memory from 149 to 91 MB on Node.js 24 with 30
+ * containers.
  */
 export function followLoad(aim: HeapAim): void {
   const v8 = process.getBuiltinModule('node:v8');
@@ -142,7 +141,8 @@ export function followLoad(aim: HeapAim): void {
     for (const flag of flags) if (!inForce.includes(flag)) v8.setFlagsFromString(flag);
     inForce = flags;
   };
-  // The young generation may double with each collection, and there are dozens of them between two looks when much comes.
+  // The young generation can double on each collection, and a bulk load causes dozens of collections between two
+  // samples.
   const collections = new PerformanceObserver((list) => {
     for (const entry of list.getEntries()) if (isOfEverything(entry)) policy.collected(entry.startTime);
     decide();
