@@ -1,20 +1,20 @@
 /**
- * The real clock. Node's timers end at 2^31 ms (a longer delay fires at once) and may fire early by `performance.now`,
- * because they count whole milliseconds from the start of a turn; both are hidden here: `after` never calls back before
- * its time.
+ * The system clock. Node.js timers fire at once for delays above 2^31 ms. They can also fire early by
+ * `performance.now`, because they count whole milliseconds from the start of the tick. `after` compensates for both and
+ * never fires early.
  */
 import type { Clock, Timer } from '../interfaces/index.ts';
 
 /** Longest delay `setTimeout` takes, ms. */
 const timerDelayMsMax = 2 ** 31 - 1;
 /**
- * Node keeps a list for every length of delay until that delay is over, also when all its timers were cancelled.
- * Blocking queries wait for minutes and a random rest, so there would soon be a list for every millisecond of them,
- * several megabytes: delays from this on (ms) end on multiples of the grain.
+ * Node.js keeps a timer list for each distinct delay until it elapses, even if all its timers were cancelled. Blocking
+ * queries wait for minutes plus jitter, which would create several megabytes of lists. Delays of at least this many ms
+ * are therefore rounded up to a multiple of `grainMs`.
  */
 const longDelayMs = 60_000;
 const grainMs = 250;
-/** By what timers commonly fire early: asked for in advance, or nearly each would wake the process twice. */
+/** Timers typically fire this much early. Without adding it, most timers would wake the process twice. */
 const earlyMs = 1;
 
 export class SystemClock implements Clock {
@@ -27,7 +27,7 @@ export class SystemClock implements Clock {
   }
 
   after(delayMs: number, callback: () => void): Timer {
-    // A timer would take a millisecond, in which long work that lets others go first would do nothing.
+    // `setTimeout` takes at least 1 ms, which time-sliced work would waste on every yield.
     if (delayMs === 0) {
       const turn = setImmediate(callback);
       return { cancel: () => clearImmediate(turn) };
@@ -54,7 +54,7 @@ export class SystemClock implements Clock {
   }
 }
 
-/** The delay that a timer is set to: not shorter, and equal for many. */
+/** Rounds a delay up, so that many timers share the same value. */
 function shared(delayMs: number): number {
   if (delayMs <= 0) return 0;
   return delayMs < longDelayMs ? Math.ceil(delayMs) + earlyMs : Math.ceil(delayMs / grainMs) * grainMs;

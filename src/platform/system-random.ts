@@ -1,4 +1,4 @@
-/** Real chance. UUIDs and bytes come from the system's generator, because IDs and keys are made of them. */
+/** The system's random source. UUIDs and bytes are cryptographically secure, because they become IDs and keys. */
 import { randomBytes, randomUUID } from 'node:crypto';
 import type { Random } from '../interfaces/index.ts';
 

@@ -1,22 +1,22 @@
 /**
- * Tells systemd that the agent is ready. Node has no Unix datagram sockets, so systemd's own `systemd-notify` sends the
- * message; the unit therefore needs `NotifyAccess=all`. Without `NOTIFY_SOCKET` nothing happens at all.
+ * Notifies systemd that the agent is ready. Node.js has no Unix datagram sockets, so `systemd-notify` sends the
+ * message, and the unit needs `NotifyAccess=all`. Without `NOTIFY_SOCKET`, nothing is sent.
  */
 import { spawn } from 'node:child_process';
 import type { Logger } from '../interfaces/index.ts';
 
-/** The helper sends one datagram; what takes longer is stuck, ms. */
+/** The timeout of `systemd-notify`, in ms. It sends only one datagram. */
 const notifyTimeoutMs = 5000;
 
 export interface NotifyOptions {
   readonly logger: Logger;
   /** The process environment. */
   readonly variables: Readonly<Record<string, string | undefined>>;
-  /** The helper's path; tests give their own. */
+  /** The path of `systemd-notify`, which tests override. */
   readonly command?: string;
 }
 
-/** Sends `READY=1`. Resolves when it is sent, not wanted, or failed; a failure is logged and changes nothing else. */
+/** Sends `READY=1` if systemd expects it. A failure is logged, and the promise never rejects. */
 export function notifyReady({ logger, variables, command = 'systemd-notify' }: NotifyOptions): Promise<void> {
   const socket = variables['NOTIFY_SOCKET'];
   if (socket === undefined || socket === '') return Promise.resolve();

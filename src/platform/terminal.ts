@@ -1,16 +1,16 @@
-/** The terminal of this process. */
+/** Provides the terminal's size and a full-screen mode for interactive commands. */
 import type { TakenTerminal, Terminal, TerminalEvents } from '../interfaces/index.ts';
 
-/** Of terminals that do not tell theirs. */
+/** The fallback for terminals that do not report their size. */
 const usualSize = { columns: 80, rows: 24 } as const;
-/** Another screen, without cursor and without lines that go on below: what was there comes back with the first. */
+/** Switches to the alternate screen, hides the cursor and disables line wrapping. `leave` restores all three. */
 const enter = '\u001b[?1049h\u001b[?25l\u001b[?7l\u001b[H\u001b[2J';
 const leave = '\u001b[?7h\u001b[?25h\u001b[?1049l';
 const ends = ['SIGINT', 'SIGTERM'] as const;
-/** Ctrl-Z: nobody else looks for it while keys come one by one. */
+/** Ctrl-Z must be handled here, because raw mode disables the terminal's signal keys. */
 const suspendKey = '\u001a';
 
-/** Undefined when standard output is no terminal. */
+/** Returns undefined if standard output is not a terminal. */
 export function processTerminal(): Terminal | undefined {
   const { stdout } = process;
   if (!stdout.isTTY) return undefined;
@@ -35,7 +35,7 @@ function takeOver({ onInput, onRedraw, onEnd }: TerminalEvents): TakenTerminal {
     stdout.write(leave);
     stdin.setRawMode(false);
   };
-  /** Ends the process as a hang-up does: node itself aborts when it cannot reset a terminal that has gone. */
+  /** Exits through SIGHUP, because Node.js aborts on a normal exit if it cannot reset a closed terminal. */
   const onGone = (): void => {
     giveBack();
     process.removeAllListeners('SIGHUP');
@@ -52,13 +52,13 @@ function takeOver({ onInput, onRedraw, onEnd }: TerminalEvents): TakenTerminal {
     take();
     onRedraw();
   };
-  // Characters may come in parts.
+  // A multi-byte character can be split across chunks.
   stdin.setEncoding('utf8');
   stdin.on('data', onData).on('end', onGone).on('error', onGone);
-  // Before those who would take it for an error of ours.
+  // This listener must run before others, which would report the error as a failure of the command.
   stdout.on('resize', onRedraw).prependListener('error', onGone);
   for (const signal of ends) process.on(signal, onEnd);
-  // An error of our own is printed where it can be read.
+  // The normal screen is restored before a crash, so that the error stays readable.
   process.on('SIGHUP', onGone).on('SIGCONT', onContinue).on('uncaughtExceptionMonitor', giveBack).on('exit', giveBack);
   take();
   return {

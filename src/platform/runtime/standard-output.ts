@@ -1,11 +1,11 @@
 /**
- * Standard output and standard error. Node's streams for them load its network modules, a tenth of what a quick command
- * costs. So the first bytes, which any new pipe takes without a wait, go to the descriptor at once; the stream comes for
- * what is more, for a terminal, and when something goes wrong, because it is the one to tell of it.
+ * Writes to stdout and stderr. The Node.js streams for them load the network modules, which takes a tenth of a short
+ * command's time. The first bytes, which any new pipe accepts without blocking, are therefore written directly to the
+ * descriptor. The stream is used for further output, for terminals, and after an error, so that it reports the error.
  */
 import { fstatSync, statSync, writeSync } from 'node:fs';
 
-/** What a pipe holds at least (POSIX and Linux: a page), bytes. */
+/** The minimum capacity of a pipe, in bytes. It is one page on Linux. */
 const pipeBytesMin = 4_096;
 
 export class StandardOutput {
@@ -14,12 +14,12 @@ export class StandardOutput {
   #directBytes = pipeBytesMin;
   #stream: NodeJS.WriteStream | undefined;
 
-  /** @param openStream gives Node's stream for the descriptor; called once. */
+  /** @param openStream returns the Node.js stream for the descriptor. It is called at most once. */
   constructor(descriptor: number, openStream: () => NodeJS.WriteStream) {
     this.descriptor = descriptor;
     this.#openStream = openStream;
     const device = fstatSync(descriptor);
-    // Only the stream can tell a terminal from other devices; `> /dev/null` is how probes are written.
+    // Only the stream can detect a terminal. /dev/null is exempt, because health probes usually redirect to it.
     if (device.isCharacterDevice() && device.rdev !== statSync('/dev/null', { throwIfNoEntry: false })?.rdev) {
       this.#stream = openStream();
     }
@@ -37,13 +37,13 @@ export class StandardOutput {
     return this.#stream.write(bytes.subarray(written));
   }
 
-  /** Resolves when the reader has got everything, or the system in its place. */
+  /** Resolves when all output has been passed to the operating system. */
   async flushed(): Promise<void> {
     const stream = this.#stream;
     if (stream !== undefined) await new Promise((resolve) => stream.write('', resolve));
   }
 
-  /** @returns how many bytes have gone. */
+  /** @returns the number of bytes written. */
   #writeAtOnce(bytes: Uint8Array): number {
     if (bytes.length > this.#directBytes) return 0;
     this.#directBytes -= bytes.length;
