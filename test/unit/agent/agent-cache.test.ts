@@ -19,7 +19,7 @@ let calls: Call[];
 /** What every token resolves to. */
 let rights: Authorizer | null;
 let limits = { entryFetchRate: Infinity, entryFetchMaxBurst: 2 };
-/** Answers calls that do not block. */
+/** Returns the reply to non-blocking calls. */
 let now: (method: CallName) => unknown;
 
 beforeEach(() => {
@@ -61,8 +61,8 @@ const health = (more: object = {}) =>
   cache.read('Health.ServiceNodes', { Datacenter: 'dc1', ServiceName: 'web', ...more });
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-describe('an entry that refreshes itself', () => {
-  test('is fetched once, then read without a call, and follows every change', async () => {
+describe('an entry that refreshes in the background', () => {
+  test('is fetched once, is then read without an RPC, and reflects every change', async () => {
     expect(await health()).toEqual({ reply: { Index: 5, Nodes: ['at 5'] }, hit: false, ageMs: 0 });
     expect(await health()).toEqual({ reply: { Index: 5, Nodes: ['at 5'] }, hit: true, ageMs: 0 });
     expect(calls.map(({ request }) => request['MinQueryIndex'])).toEqual([undefined, 5]);
@@ -72,7 +72,7 @@ describe('an entry that refreshes itself', () => {
     expect(calls[2]!.request).toMatchObject({ MinQueryIndex: 9, MaxQueryTime: 600e9, AllowStale: true });
   });
 
-  test('is fetched once for readers that come together', async () => {
+  test('is fetched once for concurrent readers', async () => {
     const all = await Promise.all([health(), health(), health()]);
     expect(all.map(({ hit }) => hit)).toEqual([false, false, false]);
     expect(calls.filter(({ request }) => request['MinQueryIndex'] === undefined)).toHaveLength(1);
@@ -84,19 +84,19 @@ describe('an entry that refreshes itself', () => {
     ['another tag', { ServiceTags: ['a'], TagFilter: true }],
     ['another service', { ServiceName: 'db' }],
     ['another datacenter', { Datacenter: 'dc2' }],
-    ['another place to sort from', { Source: { Datacenter: 'dc1', Node: 'n2' } }],
-  ])('is another one for %s', async (_, more) => {
+    ['another source node for sorting', { Source: { Datacenter: 'dc1', Node: 'n2' } }],
+  ])('is separate for %s', async (_, more) => {
     await health();
     expect((await health(more)).hit).toBe(false);
     expect((await health(more)).hit).toBe(true);
   });
 
-  test('is the same one whatever freshness is asked for', async () => {
+  test('is shared across consistency modes and empty options', async () => {
     await health();
     expect((await health({ AllowStale: true, Connect: false, Filter: '' })).hit).toBe(true);
   });
 
-  test('lets a reader with its index wait for the next change, or for the time given', async () => {
+  test('blocks a reader with the current index until the next change or the timeout', async () => {
     await health();
     const woken = health({ MinQueryIndex: 5 });
     await turn();
@@ -107,7 +107,7 @@ describe('an entry that refreshes itself', () => {
     expect(await late).toMatchObject({ reply: { Index: 9 }, hit: false });
   });
 
-  test('lets a reader go', async () => {
+  test('rejects a waiting reader whose signal aborts', async () => {
     await health();
     const gone = new AbortController();
     const reading = cache.read(
@@ -120,7 +120,7 @@ describe('an entry that refreshes itself', () => {
     await expect(reading).rejects.toThrow('gone');
   });
 
-  test('keeps its value while the servers fail, grows old, and asks again with growing pauses', async () => {
+  test('keeps its value during an outage, reports its age and retries with backoff', async () => {
     await health();
     for (let failure = 0; failure < 4; failure++) {
       calls.at(-1)!.fail('No cluster leader');
@@ -134,7 +134,7 @@ describe('an entry that refreshes itself', () => {
     expect(await health()).toMatchObject({ reply: { Index: 6 }, hit: true, ageMs: 0 });
   });
 
-  test('does not ask a server again at once that answers without news', async () => {
+  test('delays the next refresh when the server returns no change', async () => {
     await health();
     for (let answer = 0; answer < 3; answer++) {
       calls.at(-1)!.answer({ Index: 5, Nodes: [] });
@@ -145,7 +145,7 @@ describe('an entry that refreshes itself', () => {
     expect(calls).toHaveLength(3);
   });
 
-  test('is gone when its token is', async () => {
+  test('is evicted when its token is deleted', async () => {
     await health();
     calls[1]!.fail('ACL not found');
     await turn();
@@ -156,7 +156,7 @@ describe('an entry that refreshes itself', () => {
     expect(cache.size).toBe(0);
   });
 
-  test('is not made by a read that fails', async () => {
+  test('is not created by a failed read', async () => {
     now = () => {
       throw new CallError('No cluster leader');
     };
@@ -177,10 +177,10 @@ describe('an entry that refreshes itself', () => {
   });
 });
 
-describe('an entry that is kept as it was fetched', () => {
+describe('an entry without background refresh', () => {
   const datacenters = (control = {}) => cache.read('Catalog.ListDatacenters', {}, control);
 
-  test('is read at any age unless the reader says otherwise', async () => {
+  test('is served at any age unless the reader sets a limit', async () => {
     expect(await datacenters()).toEqual({ reply: ['dc5'], hit: false, ageMs: 0 });
     await clock.advance(90_000);
     expect(await datacenters()).toEqual({ reply: ['dc5'], hit: true, ageMs: 90_000 });
@@ -190,7 +190,7 @@ describe('an entry that is kept as it was fetched', () => {
     expect(await datacenters({ mustRevalidate: true })).toMatchObject({ reply: ['dc8'], hit: false });
   });
 
-  test('stands in for a fetch that fails only when the reader takes it so old', async () => {
+  test('is served after a failed fetch only within the stale-if-error age', async () => {
     await datacenters();
     await clock.advance(90_000);
     now = () => {
@@ -202,7 +202,7 @@ describe('an entry that is kept as it was fetched', () => {
     expect(old).toEqual({ reply: ['dc5'], hit: true, ageMs: 90_000 });
   });
 
-  test('of a prepared query does not depend on who asks', async () => {
+  test('is shared by all source IPs of a prepared query', async () => {
     const execute = (Ip: string) =>
       cache.read('PreparedQuery.Execute', {
         Datacenter: 'dc1',
@@ -215,7 +215,7 @@ describe('an entry that is kept as it was fetched', () => {
   });
 });
 
-test('what nobody reads is dropped after three days, with its open query', async () => {
+test('an unused entry is evicted after three days, and its query is aborted', async () => {
   await health();
   await health({ ServiceName: 'db' });
   await clock.advance(cacheUnusedMs / 2);
@@ -233,7 +233,7 @@ test('a request with a very long key is not cached', async () => {
   expect(cache.size).toBe(0);
 });
 
-test('the entry read last longest ago makes room', async () => {
+test('the least recently read entry is evicted when the cache is full', async () => {
   for (let entry = 0; entry < cacheEntriesMax; entry++) await health({ ServiceName: `s${entry}` });
   await health({ ServiceName: 's0' });
   await health();
@@ -242,7 +242,7 @@ test('the entry read last longest ago makes room', async () => {
   expect((await health({ ServiceName: 's1' })).hit).toBe(false);
 });
 
-test('as a caller it takes what it knows and passes the rest on', async () => {
+test('asCaller serves cacheable methods from the cache and forwards the others', async () => {
   const caller = cache.asCaller(() => 60_000);
   const list = () => caller.call('Catalog.ListDatacenters', {});
   expect(await list()).toEqual(['dc5']);
@@ -254,7 +254,7 @@ test('as a caller it takes what it knows and passes the rest on', async () => {
   expect(calls.filter(({ method }) => method === 'Catalog.ListNodes')).toHaveLength(2);
 });
 
-test('a stop ends the open queries and refuses further reads', async () => {
+test('stop aborts the open queries and rejects further reads', async () => {
   await health();
   const waiting = health({ MinQueryIndex: 5 });
   cache.stop();
@@ -263,11 +263,11 @@ test('a stop ends the open queries and refuses further reads', async () => {
   await expect(health()).rejects.toThrow('the agent stops');
 });
 
-describe('an entry of a token', () => {
+describe('an entry with an ACL token', () => {
   const reading = (name: string): Authorizer =>
     new Authorizer([{ names: [{ resource: 'service', match: 'exact', name, access: 'read' }], singles: {} }], 'deny');
 
-  test('is fetched again when the rights change, and its blocking query ends', async () => {
+  test('is fetched again when the permissions change, and its blocking query ends', async () => {
     rights = reading('web');
     await health();
     expect((await health()).hit).toBe(true);
@@ -276,7 +276,7 @@ describe('an entry of a token', () => {
     expect(calls[1]!.signal.aborted).toBe(true);
   });
 
-  test('does not keep what was fetched while the token had other rights for a time', async () => {
+  test('discards a result that was fetched while the token temporarily had other permissions', async () => {
     const usual = reading('db');
     rights = usual;
     await health();
@@ -287,7 +287,7 @@ describe('an entry of a token', () => {
     expect((await health()).reply).toEqual({ Index: 5, Nodes: ['at 5'] });
   });
 
-  test('gives a waiting reader a new response when the rights change', async () => {
+  test('gives a waiting reader a new response when the permissions change', async () => {
     rights = reading('web');
     await health();
     const waiting = health({ MinQueryIndex: 5 });
@@ -305,7 +305,7 @@ describe('an entry of a token', () => {
     expect((await health()).hit).toBe(true);
   });
 
-  test('is not served by stale-if-error when the servers refuse the token', async () => {
+  test('is not served by stale-if-error when the servers reject the token', async () => {
     const request = { Datacenter: 'dc1', QueryIDOrName: 'q' } as CallRequest<'PreparedQuery.Execute'>;
     await cache.read('PreparedQuery.Execute', request);
     now = () => {

@@ -10,14 +10,14 @@ function load(text: string): Config {
   return loadConfig({ flags: { dev: true }, files, host: { hostname: 'box', interfaces: [] } }).config;
 }
 
-test('containers name the tokens that the configuration holds, and nobody is shown them', () => {
+test('container tokens reach the registrator and are hidden from the reported configuration', () => {
   const config = load('registrator { tokens { shop = "sesame" } }');
   const host = { hostname: 'box', hostAddress: () => expect.fail(), ownContainerIds: [] };
   expect(registratorOptionsOf(config, host).tokens).toEqual({ shop: 'sesame' });
   expect(JSON.stringify([config.registrator, atOnce(debuggingConfig(config, known))])).not.toContain('sesame');
 });
 
-test('after a reload the agent tells of what it has taken, and of nothing that waits for a restart', () => {
+test('after a reload, DebugConfig shows the reloaded settings but not those that need a restart', () => {
   const text = (at: number): string => `
     service { name = "s${at}" }
     node_meta { at = "${at}" }
@@ -36,7 +36,7 @@ test('after a reload the agent tells of what it has taken, and of nothing that w
   });
 });
 
-test('only servers of a secondary datacenter give up a small heap for copying the primary', () => {
+test('only servers of a secondary datacenter count as replicating the primary', () => {
   expect(copiesPrimary(load('primary_datacenter = "other"'))).toBe(true);
   expect(copiesPrimary(load('primary_datacenter = "other" server = false'))).toBe(false);
   expect(copiesPrimary(load(''))).toBe(false);

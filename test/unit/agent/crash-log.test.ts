@@ -3,8 +3,8 @@ import { describe, expect, test } from 'vitest';
 import { logCrashes } from '../../../src/agent/crash-log.ts';
 import { recordingLogger } from '../checks/support.ts';
 
-describe('the log of a crash', () => {
-  test('names the error and where it came from, until it is let go', () => {
+describe('the crash log', () => {
+  test('records the error and its origin until the listener is removed', () => {
     const { logger, lines } = recordingLogger();
     const source = new EventEmitter();
     const letGo = logCrashes(source, logger);

@@ -7,7 +7,7 @@ function load(nodeName: string): LoadedConfig {
   return loadConfig({ flags: { dev: true, node: nodeName }, files: [], host: { hostname: 'box', interfaces: [] } });
 }
 
-test('a reload reads in turns, and of two the later one ends last', async () => {
+test('reloads are read in time slices and finish in the order of their requests', async () => {
   const steps = [3_000, 10, 10];
   const read = function* (): Generator<void, LoadedConfig> {
     const count = steps.shift()!;

@@ -1,4 +1,4 @@
-// Files of the data directory that operators write, as their editors and shells save them.
+// Tests data directory files that operators edit, in the encodings that editors and shells produce.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -23,10 +23,10 @@ const save = (name: string, bytes: Uint8Array): void => {
 describe.each<readonly [string, (text: string) => Buffer]>([
   ['a byte-order mark', (text) => Buffer.from(`\ufeff${text}`)],
   ['UTF-16', (text) => Buffer.from(`\ufeff${text}`, 'utf16le')],
-  ['line ends of Windows', (text) => Buffer.from(text.replaceAll('\n', '\r\n'))],
-  ['blanks at the end', (text) => Buffer.from(`${text} \t\n\n`)],
+  ['Windows line endings', (text) => Buffer.from(text.replaceAll('\n', '\r\n'))],
+  ['trailing whitespace', (text) => Buffer.from(`${text} \t\n\n`)],
 ])('with %s', (_, encode) => {
-  test('a keyring', async () => {
+  test('a keyring file is read', async () => {
     const key = new Uint8Array(32).fill(7);
     save('serf/local.keyring', encode(`[\n  "${Buffer.from(key).toString('base64')}"\n]\n`));
     const files = await openDataDirectory(root);
@@ -34,7 +34,7 @@ describe.each<readonly [string, (text: string) => Buffer]>([
     expect(opened?.keyring.has(key)).toBe(true);
   });
 
-  test('tokens', async () => {
+  test('the token file is read', async () => {
     save('acl-tokens.json', encode('{\n  "agent": "a"\n}\n'));
     const configured = { default: '', agent: '', agent_master: '', replication: '' };
     const { logger, lines } = recordingLogger();
@@ -47,13 +47,13 @@ describe.each<readonly [string, (text: string) => Buffer]>([
     expect([tokens.agent, lines]).toEqual(['a', []]);
   });
 
-  test('the ID of the node', async () => {
+  test('the node ID is read', async () => {
     const id = '3f00f006-566c-4792-b069-e4bbece6c267';
     save('node-id', encode(`${id}\n`));
     expect(await resolveNodeId('', await openDataDirectory(root), new SeededRandom(1), undefined)).toBe(id);
   });
 
-  test('peers.json', () => {
+  test('peers.json is read', () => {
     const text = '[\n  { "id": "a", "address": "10.0.0.1:8300", "non_voter": false }\n]\n';
     expect(parsePeers(encode(text)).Servers).toMatchObject([{ ID: 'a', Address: '10.0.0.1:8300' }]);
   });

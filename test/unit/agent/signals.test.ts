@@ -33,14 +33,14 @@ describe('signals', () => {
     ['client', 'SIGTERM', client, ['leave', 'exit 0']],
     ['server', 'SIGINT', server, ['exit 1']],
     ['server', 'SIGTERM', server, ['exit 1']],
-  ] as const)('a %s on %s', async (_who, signal, policy, expected) => {
+  ] as const)('a %s applies its leave policy on %s', async (_who, signal, policy, expected) => {
     const { clock, did, handler } = setUp(policy);
     handler.end(signal);
     await clock.advance(1);
     expect(did).toEqual(expected);
   });
 
-  test('a second signal during the leave ends at once', () => {
+  test('a second signal during the leave exits at once', () => {
     const { did, handler } = setUp(client, 5_000);
     handler.end('SIGTERM');
     handler.end('SIGTERM');
@@ -49,14 +49,14 @@ describe('signals', () => {
 
   test.each([
     ['a server', server, ['exit 1', 'abort 1']],
-    ['a client that was told to leave', client, ['leave', 'exit 1', 'abort 1']],
-  ])('%s that is told while it stops ends without waiting', (_, policy, expected) => {
+    ['a leaving client', client, ['leave', 'exit 1', 'abort 1']],
+  ])('%s exits immediately on a signal during shutdown', (_, policy, expected) => {
     const { did, handler } = setUp(policy, 5_000);
     for (let signals = 0; signals < expected.length; signals++) handler.end('SIGTERM');
     expect(did).toEqual(expected);
   });
 
-  test('a leave that hangs ends after 15 s', async () => {
+  test('a hung leave times out after 15 s', async () => {
     const { clock, did, handler } = setUp(client, 60_000);
     handler.end('SIGTERM');
     await clock.advance(14_999);
@@ -65,7 +65,7 @@ describe('signals', () => {
     expect(did).toEqual(['leave', 'exit 1']);
   });
 
-  test('a leave that somebody asked for and waits for may take its time', async () => {
+  test('a leave requested through the API has no timeout', async () => {
     const { clock, did, handler } = setUp(server, 60_000);
     handler.leave();
     await clock.advance(60_000);

@@ -1,4 +1,4 @@
-// The watches of the configuration: handlers get the JSON of a changed answer, from an agent that answers by script.
+// Tests that the handlers of configured watches receive each changed response of a scripted agent.
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -29,7 +29,7 @@ interface Run {
 let server: Server;
 let address: string;
 let asked: { url: string; token: string | undefined }[];
-/** Answers to be given, in order; after the last one questions wait. */
+/** The responses to send, in order. Requests after the last one block. */
 let answers: { status: number; index: number; body: unknown }[];
 let runs: Run[];
 let outcome: Partial<ProcessResult>;
@@ -75,14 +75,14 @@ afterEach(async () => {
 const entry = { Key: 'k', Value: 'eA==', Flags: 0, LockIndex: 0, CreateIndex: 3, ModifyIndex: 3 };
 const script: WatchHandler = { kind: 'script', args: ['handle', 'it'] };
 
-test('a script gets null while the key is missing and the entry when it is there, not the same twice', async () => {
+test('a script gets null while the key is missing and then the entry, without duplicates', async () => {
   answers = [
     { status: 404, index: 2, body: null },
     { status: 200, index: 3, body: [entry] },
     { status: 200, index: 4, body: [entry] },
   ];
   watches.replace([keyWatch(script, { token: 'secret', datacenter: 'dc2' })]);
-  await waitUntil('questions', () => asked.length === 4);
+  await waitUntil('the watch requests', () => asked.length === 4);
   expect(asked.map(({ url }) => url)).toEqual([
     '/v1/kv/k?dc=dc2',
     '/v1/kv/k?dc=dc2&index=2',
@@ -101,14 +101,14 @@ test('a script gets null while the key is missing and the entry when it is there
   expect(lines).toContain('DEBUG watch handler output watch_handler=handle it output=said');
 });
 
-test('a failing handler is told of, and the watch goes on', async () => {
+test('a failing handler is logged, and the watch continues', async () => {
   outcome = { exitCode: 3 };
   answers = [
     { status: 404, index: 2, body: null },
     { status: 200, index: 3, body: [entry] },
   ];
   watches.replace([keyWatch({ kind: 'shell', command: 'exit 3' })]);
-  await waitUntil('questions', () => asked.length === 3);
+  await waitUntil('the watch requests', () => asked.length === 3);
   expect(runs.map(({ argv }) => argv)).toEqual(Array.from({ length: 2 }, () => ['/bin/sh', '-c', 'exit 3']));
   expect(lines.filter((line) => line.startsWith('ERROR'))).toEqual(
     Array.from({ length: 2 }, () => 'ERROR Failed to run watch handler type=key error=Error: exit status 3'),
@@ -134,7 +134,7 @@ test('an HTTP handler gets the JSON, the index and its headers', async () => {
   ];
   const header = { 'X-A': ['1', '2'] };
   watches.replace([keyWatch({ kind: 'http', url, method: 'POST', timeoutMs: 5000, header, tlsSkipVerify: false })]);
-  await waitUntil('questions', () => asked.length === 3);
+  await waitUntil('the watch requests', () => asked.length === 3);
   expect(got).toEqual([
     ['POST', '/hook?a=b', '2', '1, 2', 'null'],
     ['POST', '/hook?a=b', '3', '1, 2', expect.stringContaining('"Key":"k"')],
@@ -144,18 +144,18 @@ test('an HTTP handler gets the JSON, the index and its headers', async () => {
   receiver.close();
 });
 
-test('other watches take the place of those before', async () => {
+test('new watches replace the previous ones', async () => {
   answers = [];
   watches.replace([keyWatch(script)]);
-  await waitUntil('questions', () => asked.length === 1);
+  await waitUntil('the watch requests', () => asked.length === 1);
   watches.replace([keyWatch(script, { key: 'other' })]);
-  await waitUntil('questions', () => asked.length === 2);
+  await waitUntil('the watch requests', () => asked.length === 2);
   answers = [{ status: 404, index: 2, body: null }];
   expect(asked.map(({ url }) => url)).toEqual(['/v1/kv/k', '/v1/kv/other']);
   expect(runs).toEqual([]);
 });
 
-test('a watch without its parameter is told of and left out', async () => {
+test('a watch without its required parameter is logged and skipped', async () => {
   answers = [{ status: 404, index: 2, body: null }];
   watches.replace([keyWatch(script, { key: '' }), keyWatch(script)]);
   await waitUntil('a run', () => runs.length === 1);
@@ -174,7 +174,7 @@ test.each([
     { scheme: 'http', address: '/s', unix: true },
   ],
   [[{ kind: 'tcp', host: '10.0.0.1', port: 8501, tls: true }], { scheme: 'https', address: '10.0.0.1:8501' }],
-] as const)('of the listeners %j: %j', (listeners, expected) => {
+] as const)('the listeners %j give the endpoint %j', (listeners, expected) => {
   const endpoint = watchEndpoint(listeners);
   if (expected === undefined) expect(endpoint).toBeUndefined();
   else expect(endpoint).toMatchObject(expected);

@@ -1,4 +1,4 @@
-// Reports of where this node stands: how often they come, and that nothing ends them but a stop.
+// Tests the interval of coordinate updates, and that they continue after failures.
 import { beforeEach, expect, test } from 'vitest';
 import { CoordinateReports } from '../../../../src/agent/cluster/coordinate-reports.ts';
 import { CallError, type NamedCaller, unmeasuredCoordinate } from '../../../../src/model/index.ts';
@@ -10,7 +10,7 @@ interface Report {
   readonly request: unknown;
 }
 
-/** What the servers answer; undefined when they take the report. */
+/** The servers' error, or undefined if they accept the update. */
 let refusal: string | undefined;
 beforeEach(() => {
   refusal = 'No cluster leader';
@@ -50,7 +50,7 @@ test.each([
   [1, 0.5, 22_500],
   [960, 0, 15_000],
   [6400, 0, 100_000],
-])('%i members at chance %d report every %i ms', async (members, chance, intervalMs) => {
+])('with %i members and jitter %d, an update is sent every %i ms', async (members, chance, intervalMs) => {
   const { clock, reports, sender } = setUp(members, chance);
   const startMs = clock.monotonicMs();
   await clock.advance(3 * intervalMs);
@@ -59,14 +59,14 @@ test.each([
   expect(reports.map(({ atMs }) => atMs - startMs)).toEqual([1, 2, 3].map((n) => n * intervalMs));
 });
 
-test('a failed report is followed by the next, with the token of then', async () => {
+test('after a failed update, the next one is sent with the current token', async () => {
   const { clock, reports } = setUp(1, 0);
   await clock.advance(30_000);
   const report = { Datacenter: 'dc1', Node: 'n', Segment: '', Coord: unmeasuredCoordinate };
   expect(reports.map(({ request }) => request)).toEqual([report, { ...report, Token: 'agent-token' }]);
 });
 
-test('want of rights is told once, and again when they were there meanwhile', async () => {
+test('an ACL denial is logged once, and again after an update has succeeded in between', async () => {
   const { clock, lines } = setUp(1, 0);
   const blocked = 'WARN Coordinate update blocked by ACLs accessorID=its-accessor';
   refusal = 'rpc error making call: Permission denied';

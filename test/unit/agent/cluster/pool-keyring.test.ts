@@ -19,7 +19,7 @@ async function open(byte: number | null) {
 }
 const kept = (): unknown => JSON.parse(files.files.get('serf/local.keyring') ?? 'null');
 
-test('a wrong key that met nobody gives way to the corrected one', async () => {
+test('a corrected key replaces an unconfirmed one', async () => {
   await open(1);
   expect(kept()).toEqual([base64(1)]);
   const { keys, lines } = await open(2);
@@ -29,7 +29,7 @@ test('a wrong key that met nobody gives way to the corrected one', async () => {
   expect((await open(3)).keys).toEqual([3]);
 });
 
-test('a key that met another member counts more than the configuration, which is told how to begin anew', async () => {
+test('a confirmed key overrides the configuration, and a warning explains how to reset it', async () => {
   const first = await open(1);
   await first.opened!.confirm();
   const { keys, lines } = await open(2);
@@ -40,18 +40,18 @@ test('a key that met another member counts more than the configuration, which is
   ]);
 });
 
-test('keys that were rotated count too, also where there was nobody else', async () => {
+test('rotated keys override the configuration, even if no other member was reached', async () => {
   const first = await open(1);
   await first.opened!.save([key(7)]);
   expect((await open(1)).keys).toEqual([7]);
 });
 
-test('a file without a word about it is one of before, and counts', async () => {
+test('a keyring file without the marker file counts as confirmed', async () => {
   files.files.set('serf/local.keyring', JSON.stringify([base64(1)]));
   expect((await open(2)).keys).toEqual([1]);
 });
 
-test('the file is enough from then on; without either nothing is encrypted', async () => {
+test('the keyring file works without a configured key, and gossip is unencrypted without either', async () => {
   expect((await open(null)).opened).toBeUndefined();
   await open(1);
   expect((await open(null)).keys).toEqual([1]);

@@ -1,4 +1,4 @@
-// Remote execution as the one who asks sees it: keys in the KV store of a whole server, in virtual time.
+// Tests remote execution from the requester's view, through the KV store of a real server in virtual time.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { RemoteExec, type RemoteExecOptions } from '../../../../src/agent/cluster/remote-exec.ts';
 import type { ProcessResult, ProcessRunner } from '../../../../src/interfaces/index.ts';
@@ -10,7 +10,7 @@ import { singleServer } from '../../server/single.ts';
 
 type Options = Parameters<ProcessRunner['run']>[1];
 
-/** A program that says and ends what the test tells it to. */
+/** A fake process whose output and exit the test controls. */
 class Program implements ProcessRunner {
   argv: readonly string[] = [];
   options: Options | undefined;
@@ -63,7 +63,7 @@ async function put(key: string, value: unknown): Promise<void> {
   await server.caller.call('KVS.Apply', { ...target, Op: 'lock', DirEnt });
 }
 
-/** What this node wrote, by the names below its folder. */
+/** Returns the values that this node wrote, keyed by their path under its prefix. */
 async function written(): Promise<Record<string, string>> {
   const { Entries } = await server.caller.call('KVS.List', { ...target, Key: byteStringFromUtf8('_rexec/') });
   const mine = (Entries ?? []).map(
@@ -101,7 +101,7 @@ async function begin(job: unknown, exec = remoteExec()): Promise<void> {
   await clock.advance(1);
 }
 
-test('is acknowledged, writes what the command says, and its exit code', async () => {
+test('a job is acknowledged, and its output and exit code are written', async () => {
   await begin({ Command: 'echo hello', Wait: 2e9 });
   expect(program.argv).toEqual(['/bin/sh', '-c', 'echo hello']);
   expect(await written()).toEqual({ ack: '' });
@@ -112,7 +112,7 @@ test('is acknowledged, writes what the command says, and its exit code', async (
   expect(await written()).toEqual({ ack: '', 'out/00000': 'hello\n', exit: '3' });
 });
 
-test('words run without a shell; a script is stored, run by the shell, and removed', async () => {
+test('arguments run without a shell, and a script is stored, run by the shell and removed', async () => {
   await begin({ Args: ['echo', 'a  b'] });
   expect(program.argv).toEqual(['echo', 'a  b']);
   program.end();
@@ -124,7 +124,7 @@ test('words run without a shell; a script is stored, run by the shell, and remov
   expect(stored).toEqual(['#!/bin/x\n', 'removed']);
 });
 
-test('output is written in full pieces at once, the rest after half a second of silence', async () => {
+test('full output chunks are written at once, and the remainder after 500 ms without output', async () => {
   await begin({ Command: 'x', Wait: 60e9 });
   program.say('a'.repeat(5000));
   await clock.advance(1);
@@ -135,7 +135,7 @@ test('output is written in full pieces at once, the rest after half a second of 
   await running;
 });
 
-test('a command that says nothing gives a sign of life as often as the job wants', async () => {
+test('a command without output sends heartbeats at the interval of the job', async () => {
   await begin({ Command: 'sleep', Wait: 1e9 });
   await clock.advance(2500);
   expect(await written()).toEqual({ ack: '', 'out/00000': '', 'out/00001': '' });
@@ -155,7 +155,7 @@ describe('exit codes', () => {
   });
 });
 
-test('nothing runs when it is disabled, without a job, or for a session that is gone', async () => {
+test('nothing runs if remote execution is disabled, the job is missing or the session has ended', async () => {
   await begin({ Command: 'x' }, remoteExec({ disabled: true }));
   expect([program.argv, await written()]).toEqual([[], {}]);
   await remoteExec().handle({ ID: 'e', Payload: Buffer.from(JSON.stringify({ Prefix: 'no', Session: session })) });
@@ -172,7 +172,7 @@ test('nothing runs when it is disabled, without a job, or for a session that is 
   expect(program.argv).toEqual([]);
 });
 
-test('the command is killed when the session goes', async () => {
+test('the command is killed when the session is destroyed', async () => {
   await begin({ Command: 'x', Wait: 60e9 });
   await server.caller.call('Session.Apply', { ...target, Op: 'destroy', Session: { ID: session } });
   program.say('a'.repeat(4096));
@@ -182,7 +182,7 @@ test('the command is killed when the session goes', async () => {
   expect(await written()).toEqual({});
 });
 
-test('a command that says more than can be written is killed', async () => {
+test('a command that overflows the output buffer is killed', async () => {
   await begin({ Command: 'yes', Wait: 60e9 });
   for (let i = 0; i < 5; i++) program.say('y'.repeat(1024 * 1024));
   expect(program.options!.signal!.aborted).toBe(true);
@@ -190,7 +190,7 @@ test('a command that says more than can be written is killed', async () => {
   expect((await written()).exit).toBe('255');
 });
 
-test('no more than 32 at a time', async () => {
+test('at most 32 commands run concurrently', async () => {
   await put(`_rexec/${session}/job`, { Command: 'x' });
   let started = 0;
   const counting: ProcessRunner = {

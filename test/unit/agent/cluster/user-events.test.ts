@@ -1,4 +1,4 @@
-// Which user events an agent takes, keeps and tells of, and what it refuses to fire.
+// Tests which user events an agent stores and reports, and which it rejects when firing.
 import { beforeEach, describe, expect, test } from 'vitest';
 import { UserEvents, userEventsMax } from '../../../../src/agent/cluster/user-events.ts';
 import { CallError, type NodeService, type UserEvent } from '../../../../src/model/index.ts';
@@ -17,7 +17,7 @@ const silent = { trace() {}, debug() {}, info() {}, warn() {}, error() {}, named
 let lTime = 0;
 let events: UserEvents;
 beforeEach(async () => {
-  // The server hands to the agent what it would send to all members.
+  // The server's broadcast is delivered directly to the agent.
   const { server } = singleServer({
     broadcastEvent: (name, payload) => events.receive({ name, payload, lTime: ++lTime }),
   });
@@ -42,7 +42,7 @@ test('an event is ignored when matching its filters exceeds the step budget', as
   expect(events.events).toHaveLength(1);
 });
 
-test('an event comes back with a time that grows', async () => {
+test('fired events are received with increasing Lamport times', async () => {
   const first = await fire({ Payload: Buffer.from('v1') });
   const second = await fire();
   expect([first.LTime, first.Version]).toEqual([0, 1]);
@@ -68,7 +68,7 @@ describe('filters', () => {
   });
 });
 
-test('the last events are kept, the listeners told of each until they leave', async () => {
+test('the latest events are stored, and listeners are notified until they unsubscribe', async () => {
   let told = 0;
   const stop = events.onEvent(() => told++);
   for (let i = 0; i <= userEventsMax; i++) await fire({ Name: `e${i}` });
@@ -79,19 +79,19 @@ test('the last events are kept, the listeners told of each until they leave', as
 });
 
 test.each([
-  ['another message of the cluster', 'consul:new-leader', 'node-a'],
-  ['an event that cannot be read', 'consul:event:x', 'garbage'],
-])('%s is passed over', (_, name, payload) => {
+  ['an internal cluster event', 'consul:new-leader', 'node-a'],
+  ['an undecodable event', 'consul:event:x', 'garbage'],
+])('%s is ignored', (_, name, payload) => {
   events.receive({ name, payload: Buffer.from(payload), lTime: ++lTime });
   expect(events.events).toEqual([]);
 });
 
-describe('what cannot be fired', () => {
+describe('firing is rejected for', () => {
   const tooLarge =
     '1 error occurred:\n\t* error broadcasting event to segment "": ' +
     'user event exceeds configured limit of 512 bytes before encoding\n\n';
   test.each<[string, Partial<UserEvent>, string]>([
-    ['a tag without service', { TagFilter: 't' }, 'Cannot provide tag filter without service filter'],
+    ['a tag filter without a service filter', { TagFilter: 't' }, 'Cannot provide tag filter without service filter'],
     ['a bad node filter', { NodeFilter: '(' }, 'Invalid node filter: error parsing regexp: missing closing ): `(`'],
     [
       'a bad service filter',
@@ -103,24 +103,24 @@ describe('what cannot be fired', () => {
       { ServiceFilter: 'a', TagFilter: '(' },
       'Invalid tag filter: error parsing regexp: missing closing ): `(`',
     ],
-    ['too much', { Payload: Buffer.alloc(450) }, tooLarge],
+    ['an oversized payload', { Payload: Buffer.alloc(450) }, tooLarge],
   ])('%s', async (_, given, problem) => {
     await expect(fire(given)).rejects.toThrow(new CallError(problem));
     expect(events.events).toEqual([]);
   });
 
-  test('the limit is 512 bytes: name with prefix 19, fields around the payload 59', async () => {
+  test('more than 512 bytes, including 19 for the prefixed name and 59 for the other fields', async () => {
     await fire({ Payload: Buffer.alloc(512 - 19 - 59) });
     expect(events.events.length).toBe(1);
     await expect(fire({ Payload: Buffer.alloc(512 - 19 - 59 + 1) })).rejects.toThrow(new CallError(tooLarge));
   });
 
-  test('for another datacenter', async () => {
+  test('an unknown datacenter', async () => {
     await expect(events.fire(none, { Datacenter: 'dc2' })).rejects.toThrow(new CallError('No path to datacenter'));
   });
 });
 
-test('an event that asks for a command is handed on, not remembered', async () => {
+test('a remote execution event is passed to its handler and is not stored', async () => {
   const asked: string[] = [];
   const { server } = singleServer({
     broadcastEvent: (name, payload) => own.receive({ name, payload, lTime: ++lTime }),

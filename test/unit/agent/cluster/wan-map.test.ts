@@ -4,11 +4,11 @@ import type { Serf } from '../../../../src/gossip/index.ts';
 import { type Coordinate, type Member, memberStatus, unmeasuredCoordinate } from '../../../../src/model/index.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 
-/** So far away, s. */
+/** Returns a coordinate at this distance, in seconds. */
 const away = (seconds: number): Coordinate => ({ ...unmeasuredCoordinate, Vec: [seconds, 0, 0, 0, 0, 0, 0, 0] });
 const { alive, failed, left } = memberStatus;
 
-/** The pool as a server of `here` sees it: the name of each server, how far it is, and its status. */
+/** Builds the map of a server in datacenter `here` from each server's name, distance and status. */
 function mapOf(servers: readonly (readonly [name: string, seconds: number | undefined, status?: number])[]): WanMap {
   const members = servers.map(([Name, , Status = alive]) => ({
     Name,
@@ -27,7 +27,7 @@ function mapOf(servers: readonly (readonly [name: string, seconds: number | unde
   return new WanMap({ pool: () => pool as unknown as Serf, datacenter: 'here', random: new SeededRandom(1) });
 }
 
-test('the nearest datacenter comes first, by the middle one of its servers; names decide between equals', () => {
+test('datacenters are sorted by the median distance of their servers, then by name', () => {
   const map = mapOf([
     ['a.far', 0.3],
     ['a.here', 0],
@@ -42,7 +42,7 @@ test('the nearest datacenter comes first, by the middle one of its servers; name
   expect(map.datacenters()).toEqual(['here', 'near', 'same', 'odd', 'far', 'unmeasured']);
 });
 
-test('a datacenter that is cut off is still known, but nobody there is asked', () => {
+test('an unreachable datacenter is still listed, but has no servers to call', () => {
   const map = mapOf([
     ['a.far', 0.3, failed],
     ['b.far', 0.3, failed],
@@ -54,7 +54,7 @@ test('a datacenter that is cut off is still known, but nobody there is asked', (
   expect(map.serversOf('near')).toMatchObject([{ name: 'a.near', datacenter: 'near', port: 8300 }]);
 });
 
-test('a server that joins no other datacenter knows its own', () => {
+test('a server without a WAN pool lists only its own datacenter', () => {
   const map = new WanMap({ pool: () => undefined, datacenter: 'here', random: new SeededRandom(1) });
   expect([map.datacenters(), map.serversOf('far')]).toEqual([['here'], []]);
 });

@@ -21,20 +21,20 @@ import { recordingLogger } from '../../../helpers/logger.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
-/** A server's view of one node, enough for anti-entropy; every call can be made to fail. */
+/** A minimal catalog for one node, in which every call can be made to fail. */
 class FakeServers implements NamedCaller {
   services = new Map<string, NodeService>();
   checks = new Map<string, HealthCheck>();
   registered = false;
   node: Omit<typeof identity, 'Meta'> & { readonly Meta: Readonly<Record<string, string>> } = identity;
   down = false;
-  /** Checks that came without their service: the real servers refuse them. */
+  /** The checks that arrived without their service, which real servers would reject. */
   readonly orphans: string[] = [];
   readonly calls: string[] = [];
   readonly requests: unknown[] = [];
-  /** What a call is refused with; undefined = it is served. */
+  /** Returns the error for a call, or undefined to serve it. */
   refuse: (method: CallName, request: Readonly<Record<string, unknown>>) => string | undefined = () => undefined;
-  /** Comes before an answer, and after what the call does. */
+  /** Runs after a call has taken effect and before it returns. */
   beforeAnswer: (method: CallName) => Promise<void> = async () => undefined;
 
   async call<M extends CallName>(method: M, request: CallRequest<M>): Promise<CallReply<M>> {
@@ -128,7 +128,7 @@ function setUp(checkUpdateIntervalMs = 0, parts: Partial<ConstructorParameters<t
 }
 
 describe('anti-entropy', () => {
-  test('carries a registration and its checks in one call', async () => {
+  test('sends a service and its checks in one call', async () => {
     const { clock, servers, antiEntropy, addService } = setUp();
     antiEntropy.start();
     await clock.advance(1);
@@ -142,7 +142,7 @@ describe('anti-entropy', () => {
     expect(servers.calls).toEqual(['Catalog.Register']);
   });
 
-  test('a full sync removes what the agent does not know and leaves serfHealth and consul alone', async () => {
+  test('a full sync removes unknown entries but keeps serfHealth and the consul service', async () => {
     const { clock, servers, antiEntropy, addService } = setUp();
     servers.registered = true;
     servers.services.set('ghost', serviceRecord({ id: 'ghost', name: 'ghost' }));
@@ -168,7 +168,7 @@ describe('anti-entropy', () => {
     expect([...servers.checks.keys()]).toEqual(['service:web-1']);
   });
 
-  test('nothing in sync is sent again', async () => {
+  test('entries that are in sync are not sent again', async () => {
     const { clock, servers, antiEntropy, addService } = setUp();
     addService('web-1');
     antiEntropy.start();
@@ -179,7 +179,7 @@ describe('anti-entropy', () => {
     expect(servers.calls).not.toContain('Catalog.Register');
   });
 
-  test('an outage delays and never loses, removals included', async () => {
+  test('registrations and removals during an outage are sent afterwards', async () => {
     const { clock, servers, state, antiEntropy, addService } = setUp();
     addService('web-1');
     antiEntropy.start();
@@ -194,7 +194,7 @@ describe('anti-entropy', () => {
     expect([...servers.services.keys()]).toEqual(['web-2']);
   });
 
-  test('a new status goes at once, a new output alone waits for half to one and a half check_update_interval', async () => {
+  test('a status change is sent at once, and an output-only change after 0.5 to 1.5 times check_update_interval', async () => {
     const { clock, servers, state, antiEntropy, addService } = setUp(300_000);
     addService('web-1');
     antiEntropy.start();
@@ -222,8 +222,8 @@ describe('anti-entropy', () => {
     expect(servers.checks.get('service:web-1')!.Status).toBe('passing');
   });
 
-  test('a check never travels before its service, whenever that was registered', async () => {
-    // Calls until the registration comes: between them a round sends one thing after the other.
+  test('a check is never sent before its service, whenever the service is registered', async () => {
+    // The number of microtasks before the late registration varies, so that it hits every stage of a round.
     for (let turns = 0; turns < 20; turns++) {
       const { clock, servers, antiEntropy, addService, state } = setUp();
       antiEntropy.start();
@@ -246,7 +246,7 @@ describe('anti-entropy', () => {
     }
   });
 
-  test('many services travel together, but no service twice at once', async () => {
+  test('services are sent concurrently, but with at most one call in flight for each', async () => {
     const { clock, servers, state, antiEntropy, addService } = setUp();
     const underWay: string[] = [];
     let most = 0;
@@ -265,7 +265,7 @@ describe('anti-entropy', () => {
     for (let i = 0; i < 100; i++) addService(`web-${i}`);
     antiEntropy.start();
     await clock.advance(25);
-    // What changes meanwhile waits for the round that follows.
+    // Changes made in the meantime wait for the next round.
     for (let i = 0; i < 100; i++) state.updateCheck(`service:web-${i}`, 'passing', '');
     await clock.advance(1_000);
     expect([...servers.checks.values()].filter(({ Status }) => Status === 'passing')).toHaveLength(100);
@@ -273,7 +273,7 @@ describe('anti-entropy', () => {
     expect(most).toBeLessThan(32);
   });
 
-  test('as many calls as travel together may wait for its end without a warning', async () => {
+  test('concurrent calls do not exceed the listener limit of the abort signal', async () => {
     const { clock, servers, antiEntropy, addService } = setUp();
     let most = 0;
     servers.call = async (method, request, signal?: AbortSignal) => {
@@ -288,7 +288,7 @@ describe('anti-entropy', () => {
     expect(most).toBeLessThanOrEqual(0);
   });
 
-  test('an agent whose calls are limited sends one thing at a time', async () => {
+  test('a rate-limited agent sends one item at a time', async () => {
     const { clock, servers, antiEntropy, addService } = setUp(0, { isLimited: () => true });
     for (let i = 0; i < 10; i++) addService(`web-${i}`);
     servers.beforeAnswer = () => sleep(clock, 10);
@@ -297,7 +297,7 @@ describe('anti-entropy', () => {
     expect(servers.services.size).toBe(6);
   });
 
-  test('after a failure no more is begun, and the next round waits for what is under way', async () => {
+  test('after a failure no further call starts, and the next round waits for the calls in flight', async () => {
     const { clock, servers, state, antiEntropy } = setUp();
     antiEntropy.start();
     await clock.advance(1);
@@ -330,7 +330,7 @@ describe('anti-entropy', () => {
     expect(servers.services.get('web-1')?.Port).toBe(81);
   });
 
-  test('nothing is sent before the first full sync has asked what is there', async () => {
+  test('nothing is sent before the first full sync has read the catalog', async () => {
     const { clock, servers, antiEntropy, addService } = setUp();
     addService('web-1');
     await antiEntropy.syncChanges();
@@ -340,7 +340,7 @@ describe('anti-entropy', () => {
     expect(servers.calls.slice(0, 2)).toEqual(['Catalog.NodeServiceList', 'Health.NodeChecks']);
   });
 
-  test('the node goes first and with the token of the agent, services with theirs or that of users', async () => {
+  test('the node is sent first with the agent token, and services use their own or the default token', async () => {
     const acl = { user: () => 'user', files: () => 'files', agent: () => 'agent', accessorOf: async () => '' };
     const { clock, servers, state, antiEntropy, addService } = setUp(0, { acl });
     addService('own', 80, 'own');
@@ -366,7 +366,7 @@ describe('anti-entropy', () => {
     ]);
   });
 
-  test('what files define goes with the token for files, its checks in the same call', async () => {
+  test('file definitions use the file registration token, with their checks in the same call', async () => {
     const acl = { user: () => 'user', files: () => 'files', agent: () => 'agent', accessorOf: async () => '' };
     const { clock, servers, state, antiEntropy } = setUp(0, { acl });
     const service = serviceRecord({ id: 'web', name: 'web', port: 80 });
@@ -385,7 +385,7 @@ describe('anti-entropy', () => {
     ]);
   });
 
-  test('a change there and back while servers are asked is not taken for what they have', async () => {
+  test('a change that is made and reverted during a catalog read still syncs correctly', async () => {
     const { clock, servers, antiEntropy, addService } = setUp();
     addService('web-1', 80);
     antiEntropy.start();
@@ -396,7 +396,7 @@ describe('anti-entropy', () => {
     antiEntropy.serversChanged();
     await clock.advance(3_000);
     servers.calls.length = 0;
-    // The answer that is on its way says 80.
+    // The response in flight has port 80.
     addService('web-1', 81);
     await clock.advance(1_000);
     expect(servers.calls).toEqual([]);
@@ -409,7 +409,7 @@ describe('anti-entropy', () => {
     expect(servers.services.get('web-1')).toMatchObject({ Port: 82 });
   });
 
-  test('a change while the one before it is on its way follows at once', async () => {
+  test('a change made while the previous one is in flight is sent right after it', async () => {
     const { clock, servers, state, antiEntropy, addService } = setUp();
     antiEntropy.start();
     await clock.advance(1);
@@ -426,7 +426,7 @@ describe('anti-entropy', () => {
     expect(servers.checks.get('service:web-1')).toMatchObject({ Status: 'passing' });
   });
 
-  test('what the servers refuse holds nothing else up, is told once and tried with each full sync', async () => {
+  test('a rejected item does not block others, is logged once and is retried by each full sync', async () => {
     const { clock, servers, antiEntropy, addService, lines } = setUp();
     servers.refuse = (_, { Service }) =>
       (Service as NodeService | undefined)?.ID === 'bad' ? 'rpc error making call: Invalid service address' : undefined;
@@ -443,7 +443,7 @@ describe('anti-entropy', () => {
     expect(tries()).toBe(1);
     await clock.advance(600_000);
     expect(tries()).toBeGreaterThan(4);
-    // The same by way of a server that does not lead.
+    // The same error now arrives through a follower.
     servers.refuse = (_, { Service }) =>
       (Service as NodeService | undefined)?.ID === 'bad'
         ? 'rpc error making call: rpc error making call: Invalid service address'
@@ -458,7 +458,7 @@ describe('anti-entropy', () => {
     expect(lines).toContain('INFO Synced service service=bad');
   });
 
-  test('what rights do not allow is told once with the accessor, until it works', async () => {
+  test('an ACL denial is logged once with the accessor ID, and again after a success in between', async () => {
     const acl = { user: () => '', files: () => '', agent: () => '', accessorOf: async () => 'the accessor' };
     const { clock, servers, antiEntropy, addService, lines } = setUp(0, { acl });
     servers.refuse = (method) =>
@@ -479,7 +479,7 @@ describe('anti-entropy', () => {
     expect(lines.at(-1)).toBe('WARN Service registration blocked by ACLs service=web-1 accessorID=the accessor');
   });
 
-  test('what is taken off goes with the token it was registered with, also when no server was there or it was refused', async () => {
+  test('a deregistration uses the token of the registration, even after an outage or a rejection', async () => {
     const acl = {
       user: () => 'user',
       files: () => 'files',
@@ -508,14 +508,14 @@ describe('anti-entropy', () => {
     await addAll();
     await removeAll();
     expect([servers.services.size, servers.checks.size]).toEqual([0, 0]);
-    // While no server answers.
+    // The servers are unavailable.
     await addAll();
     servers.down = true;
     await removeAll();
     servers.down = false;
     await clock.advance(60_000);
     expect([servers.services.size, servers.checks.size]).toEqual([0, 0]);
-    // Refused at first: the token is not forgotten.
+    // The first attempt is rejected, and the retry still has the token.
     await addAll();
     rights = [];
     await removeAll();
@@ -523,7 +523,7 @@ describe('anti-entropy', () => {
     rights = ['own', 'user'];
     await clock.advance(130_000);
     expect([servers.services.size, servers.checks.size]).toEqual([0, 0]);
-    // The token has gone: who may write the node may take anything off it.
+    // The token was deleted, so the agent token is used, which may write the node.
     await addAll();
     rights = ['agent'];
     await removeAll();
@@ -531,7 +531,7 @@ describe('anti-entropy', () => {
     expect([state.removedServices.size, state.removedChecks.size]).toEqual([0, 0]);
   });
 
-  test("while another node has this one's name nothing is registered", async () => {
+  test('nothing is registered while another node has the same name', async () => {
     const { clock, servers, antiEntropy, addService } = setUp();
     servers.refuse = (method) =>
       method === 'Catalog.Register' ? 'failed inserting node: Error while renaming Node ID: …' : undefined;
@@ -543,7 +543,7 @@ describe('anti-entropy', () => {
     expect(registrations.every((request) => !Object.hasOwn(request as object, 'Service'))).toBe(true);
   });
 
-  test('a check whose service the servers have lost brings it back', async () => {
+  test('a check update registers its service again if the catalog has lost it', async () => {
     const { clock, servers, state, antiEntropy, addService } = setUp();
     addService('web-1');
     antiEntropy.start();
@@ -559,7 +559,7 @@ describe('anti-entropy', () => {
     expect(servers.checks.get('service:web-1')).toMatchObject({ Status: 'passing' });
   });
 
-  test('failures are followed by a full sync soon, then less soon; a server that comes back brings it on', async () => {
+  test('failed syncs are retried with backoff, and a returning server triggers an early full sync', async () => {
     const { clock, servers, antiEntropy, addService } = setUp();
     antiEntropy.start();
     await clock.advance(1);
@@ -589,7 +589,7 @@ describe('anti-entropy', () => {
     expect([...servers.services.keys()]).toEqual(['web-1']);
   });
 
-  test('who registers waits until servers have it, and not for servers that are silent or gone', async () => {
+  test('a registration waits for its sync for at most 2 s, and not at all while syncs are failing', async () => {
     const { clock, servers, antiEntropy, addService } = setUp();
     antiEntropy.start();
     await clock.advance(1);
@@ -626,7 +626,7 @@ describe('anti-entropy', () => {
     expect(gone.done).toBe(true);
   });
 
-  test('after the stop nothing is sent or told', async () => {
+  test('nothing is sent or logged after stop', async () => {
     const { clock, servers, antiEntropy, addService, lines } = setUp();
     addService('web-1');
     antiEntropy.start();
@@ -638,7 +638,7 @@ describe('anti-entropy', () => {
     expect([servers.calls.filter((call) => call === 'Catalog.Register'), lines]).toEqual([[], []]);
   });
 
-  test('whatever changes on both sides and whatever is lost on the way, the servers end up with what is here', async () => {
+  test('the catalog converges to the local state despite changes on both sides and lost calls', async () => {
     const id = fc.constantFrom('a', 'b', 'c');
     const step = fc.oneof(
       fc.record({ act: fc.constant('set' as const), id, port: fc.integer({ min: 1, max: 3 }) }),
@@ -658,7 +658,7 @@ describe('anti-entropy', () => {
         servers.beforeAnswer = async () => {
           const next = left.shift();
           if (next === 'slow') await new Promise<void>((resolve) => clock.after(2_000, resolve));
-          // It was done, and nobody hears of it.
+          // The call took effect, but its response is lost.
           if (next === 'lost') throw new Error('rpc error making call: EOF');
         };
         antiEntropy.start();
@@ -693,21 +693,21 @@ describe('anti-entropy', () => {
     [256, 2],
     [512, 3],
     [8192, 7],
-  ])('with %i members intervals are stretched by %i', (members, factor) => {
+  ])('with %i members the jitter factor is %i', (members, factor) => {
     expect(scaleFactor(members)).toBe(factor);
   });
 
-  test('missing, null and empty are the same; order matters', () => {
+  test('missing, null and empty values are equal, and array order matters', () => {
     expect(sameValue({ a: null, b: [] }, {})).toBe(true);
     expect(sameValue({ a: ['x', 'y'] }, { a: ['y', 'x'] })).toBe(false);
     expect(sameValue({ a: { Port: 1 } }, { a: { Port: 2 } })).toBe(false);
   });
 });
 
-describe('beside servers of newer Consul', () => {
+describe('with servers of newer Consul versions', () => {
   const virtual = { 'consul-virtual': { Address: '240.0.0.1', Port: 80 } };
 
-  test('an address that they give to a service is taken over, and nothing is sent again', async () => {
+  test('a server-assigned address is adopted without sending the service again', async () => {
     const { clock, servers, state, antiEntropy, addService } = setUp();
     addService('web-1');
     antiEntropy.start();
@@ -724,7 +724,7 @@ describe('beside servers of newer Consul', () => {
   test.each([
     'rate limit exceeded, try again later or against a different server',
     'rate limit exceeded for operation that can only be performed by the leader, try again later',
-  ])('a registration that they refuse with "%s" comes again soon', async (refusal) => {
+  ])('a registration that is rejected with "%s" is retried soon', async (refusal) => {
     const { clock, servers, antiEntropy, addService } = setUp();
     antiEntropy.start();
     await clock.advance(1);
@@ -737,7 +737,7 @@ describe('beside servers of newer Consul', () => {
     expect([...servers.services.keys()]).toEqual(['web-1']);
   });
 
-  test('an address that somebody else gave it is put right', async () => {
+  test('any other address that was changed in the catalog is corrected', async () => {
     const { clock, servers, antiEntropy, addService } = setUp();
     addService('web-1');
     antiEntropy.start();
@@ -769,7 +769,7 @@ describe('beside servers of newer Consul', () => {
     ['1.9.0', true],
     ['1.22.0:abcdef12', true],
     ['2.1.0', true],
-  ])('of build %s: the node has its version: %s', async (build, isSent) => {
+  ])('with a server of build %s, the node metadata includes consul-version: %s', async (build, isSent) => {
     const holder: { antiEntropy?: AntiEntropy } = {};
     const meta = new NodeMeta({
       given: () => ({ rack: 'a' }),
@@ -785,7 +785,7 @@ describe('beside servers of newer Consul', () => {
     const expected = { rack: 'a', 'consul-network-segment': '', ...(isSent ? { 'consul-version': '1.8.7' } : {}) };
     expect(servers.node.Meta).toEqual(expected);
     servers.calls.length = 0;
-    // The last newer server leaves, or comes again: nothing changes.
+    // The metadata does not change when the last newer server leaves or rejoins.
     meta.membersChanged([member('1.8.7')]);
     meta.membersChanged([member(build)]);
     antiEntropy.start();
@@ -811,7 +811,7 @@ describe('one item that cannot be synced', () => {
     expect(servers.services.has('bad')).toBe(true);
   });
 
-  test('does not take its checks with it when the catalog holds an earlier version', async () => {
+  test('does not block its checks when the catalog holds an earlier version', async () => {
     const { clock, servers, state, antiEntropy, addService } = setUp();
     antiEntropy.start();
     addService('web-1');

@@ -9,7 +9,7 @@ const told = (definition: Partial<ServiceDefinition>, before?: Partial<ServiceDe
     before === undefined ? undefined : serviceRecord({ name: 'web', ...before }),
   ).map(({ message, fields }) => `${message}: ${JSON.stringify(fields)}`);
 
-describe('a service that nobody will find or reach is registered with a warning', () => {
+describe('warnings for a service that cannot be discovered or reached', () => {
   test.each([
     [{ name: 'com.acme.sales' }, /^Service name will not be discoverable via DNS: .*"com\.acme\.sales"/],
     [{ name: 'my svc' }, /^Service name will not be discoverable via DNS/],
@@ -19,7 +19,7 @@ describe('a service that nobody will find or reach is registered with a warning'
     [{ address: 'http://host:80' }, /^Service address will not be found.*the port goes into Port/],
     [{ address: 'host:80' }, /^Service address will not be found/],
     [{ taggedAddresses: { wan: { Address: 'http://x', Port: 1 } } }, /^Service tagged address wan will not be found/],
-  ])('%j', (definition, text) => {
+  ])('%j causes a warning', (definition, text) => {
     expect(told(definition)).toEqual([expect.stringMatching(text)]);
   });
 
@@ -30,11 +30,11 @@ describe('a service that nobody will find or reach is registered with a warning'
     { address: '::1', port: 65_535 },
     { address: 'db.example.com' },
     { address: '/run/app.sock' },
-  ])('%j is in order', (definition) => {
+  ])('%j causes no warning', (definition) => {
     expect(told(definition)).toEqual([]);
   });
 
-  test('it is said when it is new, not at each registration', () => {
+  test('a warning is produced only when the problem is new', () => {
     const odd = { tags: [' green'], port: 70_000 };
     expect(told(odd, odd)).toEqual([]);
     expect(told({ ...odd, port: 70_001 }, odd)).toHaveLength(1);

@@ -23,7 +23,7 @@ const noProcesses: ProcessRunner = {
 };
 const api = { token: '', replaceExistingChecks: false, origin: 'api' } as const;
 
-/** An agent's registry in front of a real single server, all on one virtual clock. */
+/** Builds a registry with a real single server on one virtual clock. */
 function build(clock: VirtualClock, files: MemoryFiles, scripts = { fromApi: false, fromFiles: true }) {
   const random = new SeededRandom(3);
   const store = new StateStore();
@@ -109,7 +109,7 @@ describe('the registry', () => {
     await agent.server.start();
   });
 
-  test('what is registered is in the catalog when the call returns', async () => {
+  test('a registration is in the catalog when the call returns', async () => {
     await agent.registry.registerService(
       { name: 'web', port: 80, address: '10.0.0.1', checks: [{ ttlMs: 10_000 }] },
       api,
@@ -123,7 +123,7 @@ describe('the registry', () => {
     expect(entry!.Checks.map(({ CheckID, Status }) => [CheckID, Status])).toContainEqual(['service:web', 'critical']);
   });
 
-  test('a change looks at none of the other services and checks', async () => {
+  test('a change does not read the records of other services and checks', async () => {
     let looks = 0;
     const counted = <T extends object>(record: T): T =>
       new Proxy(record, {
@@ -170,46 +170,49 @@ describe('the registry', () => {
     ['TCP', { tcp: '127.0.0.1:1', intervalMs: 600_000 }],
     ['gRPC', { grpc: '127.0.0.1:1', intervalMs: 600_000 }],
     ['exec', { dockerContainerId: 'c', scriptArgs: ['true'], intervalMs: 600_000 }],
-  ])('a failing %s check stays so through registrations with a status, reloads and a restart', async (_type, kind) => {
-    agent = build(clock, files, { fromApi: true, fromFiles: true });
-    await agent.server.start();
-    const check = { ...kind, status: 'passing' };
-    const service = { name: 'web', checks: [{ ...check, id: 'own' }] };
-    const definitions = [{ name: 'filed', checks: [{ ...check, id: 'filed' }] }];
-    const registerAll = async ({ registry }: typeof agent): Promise<void> => {
-      await registry.registerService(service, api);
-      await registry.registerCheck({ ...check, id: 'node', name: 'node' }, api);
-    };
-    const statuses = ({ state }: typeof agent) =>
-      ['own', 'node', 'filed'].map((id) => [state.checkRecords.get(id)!.Status, state.checkRecords.get(id)!.Output]);
-    await agent.registry.replaceFileDefinitions(definitions, []);
-    await registerAll(agent);
-    expect(statuses(agent).map(([status]) => status)).toEqual(['passing', 'passing', 'passing']);
-    for (const id of ['own', 'node', 'filed']) {
-      if ('ttlMs' in kind) await agent.registry.updateTtlCheck(id, 'critical', 'dead');
-      else agent.registry.checkSays(id, 'critical', 'dead');
-    }
-    const dead = Array.from({ length: 3 }, () => ['critical', 'dead']);
-    await registerAll(agent);
-    expect(statuses(agent)).toEqual(dead);
-    await agent.registry.replaceFileDefinitions(definitions, []);
-    expect(statuses(agent)).toEqual(dead);
-    expect((await agent.catalog('web'))[0]!.Checks.find(({ CheckID }) => CheckID === 'own')!.Status).toBe('critical');
-    for (let restarts = 0; restarts < 2; restarts++) {
+  ])(
+    'a failing %s check stays critical across registrations with a status, reloads and a restart',
+    async (_type, kind) => {
       agent = build(clock, files, { fromApi: true, fromFiles: true });
       await agent.server.start();
-      await agent.registry.restore(definitions, []);
+      const check = { ...kind, status: 'passing' };
+      const service = { name: 'web', checks: [{ ...check, id: 'own' }] };
+      const definitions = [{ name: 'filed', checks: [{ ...check, id: 'filed' }] }];
+      const registerAll = async ({ registry }: typeof agent): Promise<void> => {
+        await registry.registerService(service, api);
+        await registry.registerCheck({ ...check, id: 'node', name: 'node' }, api);
+      };
+      const statuses = ({ state }: typeof agent) =>
+        ['own', 'node', 'filed'].map((id) => [state.checkRecords.get(id)!.Status, state.checkRecords.get(id)!.Output]);
+      await agent.registry.replaceFileDefinitions(definitions, []);
+      await registerAll(agent);
+      expect(statuses(agent).map(([status]) => status)).toEqual(['passing', 'passing', 'passing']);
+      for (const id of ['own', 'node', 'filed']) {
+        if ('ttlMs' in kind) await agent.registry.updateTtlCheck(id, 'critical', 'dead');
+        else agent.registry.checkSays(id, 'critical', 'dead');
+      }
+      const dead = Array.from({ length: 3 }, () => ['critical', 'dead']);
+      await registerAll(agent);
       expect(statuses(agent)).toEqual(dead);
-    }
-    await registerAll(agent);
-    expect(statuses(agent)).toEqual(dead);
-    // Registered anew after it was taken off, it begins as its definition says.
-    await agent.registry.deregisterCheck('node');
-    await registerAll(agent);
-    expect(agent.state.checkRecords.get('node')!.Status).toBe('passing');
-  });
+      await agent.registry.replaceFileDefinitions(definitions, []);
+      expect(statuses(agent)).toEqual(dead);
+      expect((await agent.catalog('web'))[0]!.Checks.find(({ CheckID }) => CheckID === 'own')!.Status).toBe('critical');
+      for (let restarts = 0; restarts < 2; restarts++) {
+        agent = build(clock, files, { fromApi: true, fromFiles: true });
+        await agent.server.start();
+        await agent.registry.restore(definitions, []);
+        expect(statuses(agent)).toEqual(dead);
+      }
+      await registerAll(agent);
+      expect(statuses(agent)).toEqual(dead);
+      // After a deregistration, the check starts with the status of its definition.
+      await agent.registry.deregisterCheck('node');
+      await registerAll(agent);
+      expect(agent.state.checkRecords.get('node')!.Status).toBe('passing');
+    },
+  );
 
-  test('checks that are not given any more stay, or go with replace-existing-checks', async () => {
+  test('checks that a registration omits are kept, unless replace-existing-checks is set', async () => {
     await agent.registry.registerService(
       {
         name: 'web',
@@ -239,7 +242,7 @@ describe('the registry', () => {
       500,
       'Scripts are disabled on this agent from remote calls',
     ],
-  ])('%j is refused and nothing changes', async (definition, statusCode, text) => {
+  ])('%j is rejected and nothing changes', async (definition, statusCode, text) => {
     await expect(agent.registry.registerService(definition, api)).rejects.toMatchObject({
       statusCode,
       message: expect.stringContaining(text) as string,
@@ -248,14 +251,14 @@ describe('the registry', () => {
     expect(files.files.size).toBe(0);
   });
 
-  test('a check for a service that is not there is refused', async () => {
+  test('a check for an unknown service is rejected', async () => {
     await expect(agent.registry.registerCheck({ name: 'c', ttlMs: 1, serviceId: 'none' }, api)).rejects.toMatchObject({
       statusCode: 500,
       message: 'ServiceID "none" does not exist',
     });
   });
 
-  test('a sidecar gets a port of the range, comes back with it, and goes with its service', async () => {
+  test('a sidecar gets a port from the range, keeps it when registered again, and is removed with its service', async () => {
     const definition = { name: 'web', port: 80, connect: { sidecarService: {} } };
     await agent.registry.registerService(definition, api);
     await agent.registry.registerService({ ...definition, name: 'api' }, api);
@@ -299,7 +302,7 @@ describe('the registry', () => {
     expect(await agent.catalog('web')).toEqual([]);
   });
 
-  test('registrations and what their checks said survive a restart; a check that said nothing begins critical', async () => {
+  test('registrations and check results survive a restart, and a check without a result starts as critical', async () => {
     await agent.registry.registerService(
       {
         name: 'web',
@@ -329,12 +332,12 @@ describe('the registry', () => {
       Status: 'critical',
       Notes: 'upgrade',
     });
-    // The TTL runs on from where it was.
+    // The TTL continues with its remaining time.
     await clock.advance(61_000);
     expect(next.state.checkRecords.get('t')!.Status).toBe('critical');
   });
 
-  test('file definitions replace each other, and leave the others alone', async () => {
+  test('file definitions replace the previous ones and do not affect other registrations', async () => {
     await agent.registry.registerService({ name: 'by-api' }, api);
     await agent.registry.replaceFileDefinitions([{ name: 'a' }, { name: 'b' }], [{ name: 'node-check', ttlMs: 1_000 }]);
     await agent.registry.replaceFileDefinitions([{ name: 'b' }], []);
@@ -342,8 +345,8 @@ describe('the registry', () => {
     expect(agent.state.checks.size).toBe(0);
   });
 
-  test('others have their turn while many file definitions are exchanged', async () => {
-    // What needs no turn of the event loop is done before time goes on.
+  test('replacing many file definitions yields to the event loop', async () => {
+    // The clock drains pending microtasks before it advances.
     const real = new VirtualClock({ drain: () => new Promise((resolve) => setImmediate(resolve)) });
     const now = real.monotonicMs.bind(real);
     let looks = 0;
@@ -363,7 +366,7 @@ describe('the registry', () => {
     expect(seen.size).toBeGreaterThan(20);
   });
 
-  test('others have their turn while a reload finds out that many services are none of its own', async () => {
+  test('a reload yields to the event loop while it scans many API services', async () => {
     const busy = new BusyClock();
     const { registry } = build(busy, new MemoryFiles());
     for (let at = 0; at < 2_000; at++) await registry.registerService({ name: `s${at}` }, api);
@@ -372,7 +375,7 @@ describe('the registry', () => {
     expect(busy.turns - before).toBeGreaterThan(2);
   });
 
-  test('a reload that changes nothing keeps the status of every check, and checks that came by the API', async () => {
+  test('a reload without changes keeps all check statuses and the checks from the API', async () => {
     const services = [{ name: 'web', port: 80, connect: { sidecarService: {} } }];
     const checks = [{ id: 'own', name: 'own', serviceId: 'web', ttlMs: 60_000 }];
     await agent.registry.replaceFileDefinitions(services, checks);
@@ -386,7 +389,7 @@ describe('the registry', () => {
     expect(sidecarChecks.map((id) => agent.state.checkRecords.get(id)?.Status)).toEqual(['passing', 'passing']);
   });
 
-  test('a reload leaves alone what is as it was, and brings back what the servers have lost', async () => {
+  test('a reload does not touch unchanged definitions and restores those that the catalog lost', async () => {
     const services = () => [{ name: 'web', port: 80, checks: [{ ttlMs: 60_000 }] }];
     await agent.registry.replaceFileDefinitions(services(), []);
     await clock.advance(1);
@@ -405,7 +408,7 @@ describe('the registry', () => {
     expect(await agent.catalog('web')).toMatchObject([{ Service: { Port: 81 }, Checks: [{ CheckID: 'serfHealth' }] }]);
   });
 
-  test('a reload sends new tags, though the catalog may override them', async () => {
+  test('a reload sends new tags even with enable_tag_override', async () => {
     const service = { name: 'web', enableTagOverride: true };
     await agent.registry.replaceFileDefinitions([{ ...service, tags: ['a'] }], []);
     await clock.advance(1);
@@ -426,7 +429,7 @@ describe('the registry', () => {
     expect([...agent.state.checks.keys()]).toEqual([]);
   });
 
-  test('of two reloads at once the later one counts', async () => {
+  test('the later of two concurrent reloads wins', async () => {
     await Promise.all([
       agent.registry.replaceFileDefinitions([{ name: 'c' }, { name: 'gone' }], []),
       agent.registry.replaceFileDefinitions([{ name: 'c' }], []),
@@ -472,7 +475,7 @@ describe('the registry', () => {
     expect(next.state.checkRecords.get('d')?.Status).toBe('critical');
   });
 
-  test('the first check of a container runs at once, also where a registrator beside the agent brings it', async () => {
+  test("a container's first check runs immediately, even if a standalone registrator registered it", async () => {
     const { registry, state } = build(clock, files, { fromApi: true, fromFiles: true });
     const register = (name: string, meta: Readonly<Record<string, string>>): Promise<void> => {
       const checks = [{ id: name, dockerContainerId: 'c', scriptArgs: ['true'], intervalMs: 10_000 }];
@@ -511,11 +514,11 @@ describe('the registry', () => {
   });
 });
 
-describe('a disk that takes nothing', () => {
+describe('a full disk', () => {
   const full = (): Promise<never> => Promise.reject(new Error('ENOSPC: no space left on device, write'));
   const text = 'a registration could not be saved in the data directory: ENOSPC: no space left on device, write';
 
-  test('is told to who registers; the registration is in force and with the servers', async () => {
+  test('fails the request, although the registration takes effect and reaches the catalog', async () => {
     const files = new MemoryFiles();
     const { server, registry, catalog } = build(new VirtualClock(), files);
     await server.start();

@@ -22,7 +22,7 @@ const engineEvent = (Action: string, Attributes: Readonly<Record<string, string>
 const check = (Status: string, Output: string) =>
   ({ CheckID: 'c', Name: 'HTTP', Status, Output, ServiceID: 'h:shop:80', ServiceName: 'web' }) as HealthCheck;
 
-test('tells containers, their services and turned checks in order, by the name of the container', () => {
+test('records container, service and check events in order, with the container name', () => {
   const timeline = new Timeline(new VirtualClock());
   const web = service('h:shop:80', ofContainer);
   // Compose renames the container it replaces.
@@ -62,7 +62,7 @@ test('keeps the last 2,000 events and counts all', async () => {
   expect(timeline.read({ since: kept.at(-2)!.at, container: '' })).toHaveLength(1);
 });
 
-test('wakes who waits for the next event', async () => {
+test('wakes a waiter on the next event', async () => {
   const timeline = new Timeline(new VirtualClock());
   const changed = timeline.changed(timeline.index, new AbortController().signal);
   timeline.hearLocal({ kind: 'gone', service: service('s') }, () => undefined);

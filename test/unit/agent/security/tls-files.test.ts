@@ -1,4 +1,4 @@
-// Certificates as people bring them: the message names the file, what is in it, and the command that helps.
+// Tests that errors for common certificate mistakes name the file, its content and the command that fixes it.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,13 +18,18 @@ const locked = '-----BEGIN ENCRYPTED PRIVATE KEY-----\nAA==\n-----END ENCRYPTED 
 const der = Buffer.from([0x30, 0x82, 0x01, 0x0a, 0x30, 0x82]);
 
 test.each<[string, string | Buffer, string | Buffer, RegExp]>([
-  ['exchanged', key, certificate, /^cert_file and key_file are exchanged: .*cert holds a private key/],
-  ['binary, as Windows exports it', der, key, /^cert_file: .* is binary \(DER\).*openssl x509 -inform der/],
-  ['a binary key', certificate, der, /^key_file: .* is binary \(DER\).*openssl pkey -inform der/],
+  [
+    'a swapped certificate and key',
+    key,
+    certificate,
+    /^cert_file and key_file are exchanged: .*cert holds a private key/,
+  ],
+  ['a DER certificate, as Windows exports it', der, key, /^cert_file: .* is binary \(DER\).*openssl x509 -inform der/],
+  ['a DER key', certificate, der, /^key_file: .* is binary \(DER\).*openssl pkey -inform der/],
   ['a key with a passphrase', certificate, locked, /^key_file: .* is protected by a passphrase.*openssl pkey/],
-  ['no certificate at all', 'hello', key, /^cert_file: .* holds no certificate in PEM form/],
-  ['half of a pair', certificate, certificate, /^key_file: .* holds no private key in PEM form/],
-])('%s', (_, cert, secret, message) => {
+  ['a file without a certificate', 'hello', key, /^cert_file: .* holds no certificate in PEM form/],
+  ['a certificate in place of the key', certificate, certificate, /^key_file: .* holds no private key in PEM form/],
+])('the error explains %s', (_, cert, secret, message) => {
   writeFileSync(join(dir, 'cert'), cert);
   writeFileSync(join(dir, 'key'), secret);
   const text = JSON.stringify({ cert_file: join(dir, 'cert'), key_file: join(dir, 'key') });

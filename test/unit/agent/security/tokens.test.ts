@@ -26,14 +26,14 @@ function tokensWith(files: MemoryFiles | undefined): { tokens: AgentTokens; warn
 }
 
 describe('the agent’s own tokens', () => {
-  test('without one of its own the agent uses the default token', () => {
+  test('the agent token falls back to the default token', () => {
     const { tokens } = tokensWith(undefined);
     expect([tokens.user, tokens.agent]).toEqual(['d', 'd']);
     tokens.configure({ ...configured, agent: 'a' });
     expect(tokens.agent).toBe('a');
   });
 
-  test('DNS and definitions of files may have tokens of their own', async () => {
+  test('DNS and file definitions can have separate tokens', async () => {
     const { tokens } = tokensWith(undefined);
     expect([tokens.dns, tokens.files]).toEqual(['d', 'd']);
     await tokens.set('dns', 'n');
@@ -41,7 +41,7 @@ describe('the agent’s own tokens', () => {
     expect([tokens.dns, tokens.files, tokens.user]).toEqual(['n', 'f', 'd']);
   });
 
-  test('what was exchanged wins over the configuration, also after a restart', async () => {
+  test('a token set through the API overrides the configuration, even after a restart', async () => {
     const files = new MemoryFiles();
     const before = tokensWith(files).tokens;
     await Promise.all([before.set('default', 'x'), before.set('agent', 'y')]);
@@ -53,13 +53,13 @@ describe('the agent’s own tokens', () => {
     expect(tokens.user).toBe('x');
   });
 
-  test('exchanging for nothing takes the token away', async () => {
+  test('setting an empty token clears it', async () => {
     const { tokens } = tokensWith(undefined);
     await tokens.set('default', '');
     expect(tokens.user).toBe('');
   });
 
-  test('a file that cannot be read costs a warning', async () => {
+  test('a corrupt token file causes a warning', async () => {
     const files = new MemoryFiles();
     await files.write('acl-tokens.json', '{');
     const { tokens, warnings } = tokensWith(files);
@@ -68,7 +68,7 @@ describe('the agent’s own tokens', () => {
     expect(warnings).toHaveLength(1);
   });
 
-  test('so does a disk that cannot be read', async () => {
+  test('a disk read error causes a warning', async () => {
     const files = new MemoryFiles();
     files.read = () => Promise.reject(new Error('EIO: i/o error, read'));
     const { tokens, warnings } = tokensWith(files);
@@ -76,7 +76,7 @@ describe('the agent’s own tokens', () => {
     expect([tokens.user, warnings.length]).toEqual(['d', 1]);
   });
 
-  test('no token is not the master token', async () => {
+  test('an empty token never matches the agent master token', async () => {
     const { tokens } = tokensWith(undefined);
     expect(tokens.isAgentMaster('m')).toBe(true);
     await tokens.set('agent_master', '');

@@ -10,15 +10,15 @@ test.each([
   ['listen tcp 127.0.0.1:8300: bind: address already in use', /port 8300, .* -server-port$/],
   ['listen udp [::1]:8301: bind: address already in use', /port 8301, .* -serf-lan-port$/],
   ['listen udp 0.0.0.0:53: bind: permission denied', /CAP_NET_BIND_SERVICE.* -dns-port$/],
-])('%s', (message, advice) => {
+])('"%s" gets a hint', (message, advice) => {
   expect(startAdvice(new Error(message), config)).toMatch(advice);
 });
 
-test('a folder that may not be written', () => {
+test('an unwritable directory gets a hint about -data-dir', () => {
   const error = Object.assign(new Error("EACCES: permission denied, mkdir '/x'"), { code: 'EACCES', path: '/x' });
   expect(startAdvice(error, config)).toContain('-data-dir');
 });
 
-test('nothing where the error says it all', () => {
+test('other errors get no hint', () => {
   expect(startAdvice(new Error('Failed to join 10.0.0.1'), config)).toBeUndefined();
 });

@@ -9,28 +9,28 @@ const look = (settings: object, ...served: string[]): string | undefined => {
 };
 
 test.each<[string, object, string[], string | undefined]>([
-  ['as it comes', {}, ['127.0.0.1:8500'], 'http://127.0.0.1:8500/ui/ or portolan ps'],
-  ['without the interface', { ui: false }, ['127.0.0.1:8500'], 'portolan ps'],
+  ['the defaults', {}, ['127.0.0.1:8500'], 'http://127.0.0.1:8500/ui/ or portolan ps'],
+  ['the UI disabled', { ui: false }, ['127.0.0.1:8500'], 'portolan ps'],
   [
-    'another port, all addresses',
+    'another port on the wildcard address',
     { client_addr: '0.0.0.0', ports: { http: 18500 } },
     ['0.0.0.0:18500'],
     'http://127.0.0.1:18500/ui/ or portolan ps -http-addr=127.0.0.1:18500',
   ],
-  ['every address', { client_addr: '0.0.0.0' }, ['0.0.0.0:8500'], 'http://127.0.0.1:8500/ui/ or portolan ps'],
+  ['the wildcard address', { client_addr: '0.0.0.0' }, ['0.0.0.0:8500'], 'http://127.0.0.1:8500/ui/ or portolan ps'],
   [
-    'every address of IPv6, another path',
+    'the IPv6 wildcard address and another UI path',
     { client_addr: '::', ui_content_path: 'look' },
     ['[::]:8500'],
     'http://[::1]:8500/look/ or portolan ps -http-addr=[::1]:8500',
   ],
   [
-    'only a socket',
+    'only a Unix socket',
     { addresses: { http: 'unix:///run/p.sock' } },
     ['/run/p.sock'],
     'portolan ps -http-addr=unix:///run/p.sock',
   ],
-  ['nothing is served', { ports: { http: -1 } }, [], undefined],
-])('%s', (_, settings, served, expected) => {
+  ['no HTTP listener', { ports: { http: -1 } }, [], undefined],
+])('the usage hint with %s', (_, settings, served, expected) => {
   expect(look(settings, ...served)).toBe(expected === undefined ? undefined : `    What runs here: ${expected}`);
 });
