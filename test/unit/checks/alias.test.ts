@@ -26,38 +26,50 @@ function view(...checks: AliasedCheck[]): AliasView {
   return { hasService: (id) => id === 'web' || id === 'follower', checks: () => checks };
 }
 
-describe('the verdict', () => {
+describe('the alias status', () => {
   const failing = (id: string): string => `Aliased check "name of ${id}" failing: output of ${id}`;
 
   test.each<[string, AliasTarget, AliasView | null, string, string]>([
     ['no checks', target, view(), 'passing', 'No checks found.'],
-    ['all pass', target, view(check('a', 'web', 'passing')), 'passing', 'All checks passing.'],
+    ['only passing checks', target, view(check('a', 'web', 'passing')), 'passing', 'All checks passing.'],
     ['a warning', target, view(check('a', 'web', 'warning'), check('b', 'web', 'passing')), 'warning', failing('a')],
     [
-      'the last warning',
+      'two warnings, of which the last wins',
       target,
       view(check('a', 'web', 'warning'), check('b', 'web', 'warning')),
       'warning',
       failing('b'),
     ],
     [
-      'the first critical',
+      'two critical checks, of which the first wins',
       target,
       view(check('w', 'web', 'warning'), check('a', 'web', 'critical'), check('b', 'web', 'critical')),
       'critical',
       failing('a'),
     ],
-    ['another service', target, view(check('a', 'other', 'critical')), 'passing', 'No checks found.'],
     [
-      'a check of the node',
+      'a critical check of another service',
+      target,
+      view(check('a', 'other', 'critical')),
+      'passing',
+      'No checks found.',
+    ],
+    [
+      'a critical node-level check',
       target,
       view(check('a', 'web', 'passing'), check('n', '', 'critical')),
       'critical',
       failing('n'),
     ],
-    ['itself', { ...target, ownServiceId: 'web' }, view(check('me', 'web', 'critical')), 'passing', 'No checks found.'],
     [
-      'a node-level alias and another one',
+      'only the alias itself',
+      { ...target, ownServiceId: 'web' },
+      view(check('me', 'web', 'critical')),
+      'passing',
+      'No checks found.',
+    ],
+    [
+      'a node-level alias and another node-level alias',
       { ...target, ownServiceId: '' },
       view(check('n', '', 'critical', { Type: 'alias' })),
       'passing',
@@ -72,13 +84,13 @@ describe('the verdict', () => {
     ],
     ['an unknown node', { ...target, node: 'far' }, null, 'critical', 'Node far could not be found in the catalog'],
     [
-      'a node without a service',
+      'a target node without a target service',
       { ...target, node: 'far', serviceId: '' },
       view(check('serfHealth', '', 'passing')),
       'passing',
       'All checks passing.',
     ],
-  ])('%s', (_name, aliasTarget, aliasView, status, output) => {
+  ])('with %s', (_name, aliasTarget, aliasView, status, output) => {
     expect(judgeAlias(aliasTarget, aliasView)).toEqual({ status, output });
   });
 });
@@ -126,7 +138,7 @@ describe('an alias check', () => {
     };
   }
 
-  test('looks at once, after a change, and tells only what changed', () => {
+  test('is evaluated at the start and after each change, and reports only changed results', () => {
     const checks = [check('a', 'web', 'passing')];
     const { clock, change, statuses } = start(checks);
     clock.advanceSync(0);
@@ -139,7 +151,7 @@ describe('an alias check', () => {
     expect(statuses).toEqual(['passing: All checks passing.', 'critical: Aliased check "name of a" failing: gone']);
   });
 
-  test('looks every minute without a change', () => {
+  test('is evaluated every minute without a change', () => {
     const checks = [check('a', 'web', 'passing')];
     const { clock, statuses } = start(checks);
     clock.advanceSync(0);
@@ -150,13 +162,13 @@ describe('an alias check', () => {
     expect(statuses[1]).toBe('warning: Aliased check "name of a" failing: hm');
   });
 
-  test('keeps its output within the limit, so two aliases of each other come to rest', () => {
+  test('limits its output, so that two mutual aliases converge', () => {
     const { clock, statuses } = start([check('a', 'web', 'critical', { Output: 'x'.repeat(500) })]);
     clock.advanceSync(0);
     expect(statuses[0]).toHaveLength('critical: '.length + 100);
   });
 
-  test('follows another node by its answers, and stops', () => {
+  test('watches another node until it is stopped', () => {
     const { clock, answer, statuses, alias, listeners } = start([], { ...target, node: 'far' });
     clock.advanceSync(0);
     expect(statuses).toEqual([]);

@@ -8,7 +8,7 @@ import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { recordingLogger, recordingMetrics, type LogLine } from './support.ts';
 
-/** Programs that answer by the clock: what each run does comes from `plan`. */
+/** A fake process runner on the virtual clock. `plan` decides the result of each run. */
 class PlannedPrograms implements ProcessRunner {
   readonly starts: { readonly argv: readonly string[]; readonly atMs: number }[] = [];
   readonly #clock: VirtualClock;
@@ -73,7 +73,7 @@ const bytes = (text: string): Uint8Array => Buffer.from(text, 'utf8');
 const atMs = (): number[] => programs.starts.map((start) => start.atMs);
 
 describe('the schedule', () => {
-  test('the first run comes within the interval, each next one an interval after the one before, however long it took', async () => {
+  test('the first run starts within the interval, and later runs start one interval apart', async () => {
     programs.plan = () => ({ durationMs: 3000 });
     checks.add('c', { scriptArgs: ['x'], intervalMs: 10_000 }, critical);
     await clock.advance(60_000);
@@ -84,7 +84,7 @@ describe('the schedule', () => {
     for (const [index, at] of rest.entries()) expect(at).toBeCloseTo(first + (index + 1) * 10_000, 6);
   });
 
-  test('one that takes longer than its interval rests for half of it', async () => {
+  test('a check that takes longer than its interval pauses for half an interval', async () => {
     programs.plan = () => ({ durationMs: 12_000 });
     checks.add('c', { scriptArgs: ['x'], intervalMs: 10_000 }, critical);
     await clock.advance(60_000);
@@ -93,7 +93,7 @@ describe('the schedule', () => {
     for (const [index, at] of rest.entries()) expect(at).toBeCloseTo(first + (index + 1) * 17_000, 6);
   });
 
-  test('sixty checks of ten seconds run 120 times in 20 seconds, also on a machine where each takes two', async () => {
+  test('60 checks with a 10 s interval run 120 times in 20 s, even if each run takes 2 s', async () => {
     programs.plan = () => ({ durationMs: 2_000 });
     for (let at = 0; at < 60; at++) checks.add(`c${at}`, { scriptArgs: ['x'], intervalMs: 10_000 }, critical);
     await clock.advance(20_000);
@@ -112,7 +112,7 @@ describe('the schedule', () => {
     }
   });
 
-  test('a check that is awaited runs at once, soon again until it passes, and then at its own moment', async () => {
+  test('an eager check runs at once, retries quickly until it passes, and then follows its interval', async () => {
     programs.plan = (run) => ({ exitCode: run < 3 ? 2 : 0 });
     checks.add('c', { scriptArgs: ['x'], intervalMs: 10_000 }, { ...critical, isAwaited: true });
     await clock.advance(60_000);
@@ -122,11 +122,11 @@ describe('the schedule', () => {
     expect(fourth).toBeLessThan(11_250);
     expect(fifth).toBeCloseTo(fourth + 10_000, 6);
     expect(rest.length).toBeGreaterThan(2);
-    // Until it listened it was only slow.
+    // The failures before the first success are not logged.
     expect(lines.map(({ level, message }) => `${level} ${message}`)).toEqual(['info Check is now passing']);
   });
 
-  test('one that never passes goes over to its interval, and is told once', async () => {
+  test('an eager check that never passes falls back to its interval and is logged once', async () => {
     programs.plan = () => ({ exitCode: 2 });
     checks.add('c', { scriptArgs: ['x'], intervalMs: 2_000 }, { ...critical, isAwaited: true });
     await clock.advance(20_000);
@@ -135,7 +135,7 @@ describe('the schedule', () => {
     expect(lines.map(({ level, message }) => `${level} ${message}`)).toEqual(['warn Check is now critical']);
   });
 
-  test('a thousand that are awaited at once take turns', async () => {
+  test('1,000 eager checks respect the concurrency limit', async () => {
     let running = 0;
     let runningMax = 0;
     checks = create({
@@ -155,7 +155,7 @@ describe('the schedule', () => {
     expect([new Set(statuses).size, runningMax]).toEqual([1000, runsMaxPerType]);
   });
 
-  test('after a restart it goes on from what it said: thresholds hold, and it looks at once', async () => {
+  test('a restored check runs at once and applies its thresholds to the restored status', async () => {
     programs.plan = () => ({ exitCode: 2 });
     const definition = { scriptArgs: ['x'], intervalMs: 10_000, failuresBeforeCritical: 3 };
     checks.add('c', definition, { status: 'passing', output: 'ok', restored: true });
@@ -165,7 +165,7 @@ describe('the schedule', () => {
     expect(statuses).toEqual(['c critical: ']);
   });
 
-  test('a container that starts, gets well, falls ill: the log has two lines', () => {
+  test('a container that starts, becomes healthy and then fails causes two log lines', () => {
     checks.add('c', { ttlMs: 60_000 }, { ...critical, isAwaited: true });
     for (const status of ['critical', 'passing', 'passing', 'critical', 'critical'] as const) {
       checks.updateTtl('c', status, '');
@@ -176,7 +176,7 @@ describe('the schedule', () => {
     ]);
   });
 
-  test('the log tells changes, not runs', async () => {
+  test('only status changes are logged', async () => {
     programs.plan = (run) => ({ exitCode: run <= 3 ? 0 : run <= 6 ? 1 : 0, output: bytes('12 GB free\nof 20\n') });
     checks.add('c', { scriptArgs: ['x'], intervalMs: 1_000 }, critical);
     await clock.advance(10_000);
@@ -198,7 +198,7 @@ describe('the schedule', () => {
     );
   });
 
-  test('adding the same definition again changes nothing, another one starts anew', async () => {
+  test('adding the same definition again changes nothing, and a different one restarts the check', async () => {
     const definition = { scriptArgs: ['x'], intervalMs: 10_000 };
     checks.add('c', definition, critical);
     await clock.advance(15_000);
@@ -211,7 +211,7 @@ describe('the schedule', () => {
     expect(programs.starts.at(-1)?.argv).toEqual(['y']);
   });
 
-  test('a removed check runs no more, and its last run has no say', async () => {
+  test('a removed check stops running, and the result of its last run is discarded', async () => {
     programs.plan = () => ({ durationMs: 5000 });
     checks.add('c', { scriptArgs: ['x'], intervalMs: 1000 }, critical);
     await clock.advance(2000);
@@ -222,7 +222,7 @@ describe('the schedule', () => {
     expect([programs.starts.length, statuses, clock.pendingTimers]).toEqual([1, [], 0]);
   });
 
-  test('stop ends runs under way and leaves no timer', async () => {
+  test('stop aborts the running checks and leaves no timer', async () => {
     programs.plan = () => ({ durationMs: 1e9 });
     checks.add('s', { scriptArgs: ['x'], intervalMs: 1000, timeoutMs: 2e9 }, critical);
     checks.add('t', { ttlMs: 5000 }, critical);
@@ -294,7 +294,7 @@ describe('the schedule', () => {
     expect([stopped, clock.pendingTimers]).toEqual([true, 0]);
   });
 
-  test('no more runs of a type at a time than its limit', async () => {
+  test('concurrent runs of one type do not exceed the limit', async () => {
     checks = create({ options: { runsMax: 4 } });
     programs.plan = () => ({ durationMs: 2000 });
     for (let i = 0; i < 20; i++) checks.add(`c${i}`, { scriptArgs: [`${i}`], intervalMs: 1000 }, critical);
@@ -325,7 +325,7 @@ describe('a script check', () => {
     expect(statuses[0]).toBe(status);
   });
 
-  test('a timeout is told at once, and the next run waits for the end of the process', async () => {
+  test('a timeout is reported at once, and the next run waits for the process to exit', async () => {
     programs.plan = () => ({ durationMs: 5000, output: bytes('begin\n') });
     add({ timeoutMs: 500 });
     await clock.advanceUntil(() => statuses.length > 0, 10_000);
@@ -336,7 +336,7 @@ describe('a script check', () => {
     expect(atMs()[1]).toBeCloseTo(startMs + 5000 + 500, 6);
   });
 
-  test('timeouts and start failures pass by the thresholds, exit codes do not', async () => {
+  test('timeouts and start failures bypass the thresholds, but exit codes do not', async () => {
     programs.plan = (run) =>
       run === 3 ? { startError: 'fork/exec x: permission denied' } : { exitCode: run === 2 ? 2 : 0 };
     add({ failuresBeforeCritical: 3 });
@@ -349,7 +349,7 @@ describe('a script check', () => {
     });
   });
 
-  test('discarded output: the status alone', async () => {
+  test('reports only the status if output is discarded', async () => {
     checks = create({ options: { discardOutput: true } });
     programs.plan = () => ({ output: bytes('fine') });
     add();
@@ -375,7 +375,7 @@ describe('a docker check', () => {
     expect(statuses[0]).toBe(status);
   });
 
-  test('has a timeout of 30 s when it names none', async () => {
+  test('has a default timeout of 30 s', async () => {
     let asked = 0;
     engine.onExec = (_id, { timeoutMs }) => {
       asked = timeoutMs;
@@ -386,7 +386,7 @@ describe('a docker check', () => {
     expect(asked).toBe(30_000);
   });
 
-  test('is critical with the reason while the engine is away, the container paused or gone, or nothing is configured', async () => {
+  test('is critical with a reason if the engine is down or not configured, or the container is paused or removed', async () => {
     const id = engine.run({ name: 'web' });
     add(id);
     const next = async (): Promise<string | undefined> => {
@@ -410,7 +410,7 @@ describe('a docker check', () => {
 });
 
 describe('a TTL check', () => {
-  test('expires after its TTL without a report, and every report starts it anew', async () => {
+  test('expires after its TTL, and every update restarts the timer', async () => {
     checks.add('t', { ttlMs: 1500 }, critical);
     clock.advanceSync(1000);
     checks.updateTtl('t', 'passing', 'last words');
@@ -426,13 +426,13 @@ describe('a TTL check', () => {
     ]);
   });
 
-  test('without any output it says only that it expired', () => {
+  test('reports only "TTL expired" if it has no previous output', () => {
     checks.add('t', { ttlMs: 1500 }, critical);
     clock.advanceSync(1500);
     expect(statuses).toEqual(['t critical: TTL expired']);
   });
 
-  test('registering it again does not start the timer anew', () => {
+  test('does not restart its timer when it is registered again', () => {
     checks.add('t', { ttlMs: 1500 }, critical);
     clock.advanceSync(1000);
     checks.add('t', { ttlMs: 1500 }, { status: 'passing', output: '' });
@@ -440,13 +440,13 @@ describe('a TTL check', () => {
     expect(statuses).toEqual(['t critical: TTL expired']);
   });
 
-  test('has no thresholds, and cuts its output at the beginning', () => {
+  test('ignores thresholds and keeps the beginning of long output', () => {
     checks.add('t', { ttlMs: 1500, failuresBeforeCritical: 3, outputMaxSize: 10 }, critical);
     checks.updateTtl('t', 'critical', '0123456789abcdef');
     expect(statuses).toEqual(['t critical: 0123456789 ... (captured 10 of 16 bytes)']);
   });
 
-  test('comes back with the time it had left, never more than its TTL', () => {
+  test('is restored with its remaining time, up to its TTL', () => {
     checks.add('t', { ttlMs: 10_000 }, critical);
     const expiresAt = checks.ttlExpiresAt('t')!;
     expect(expiresAt).toBe(clock.wallMs() + 10_000);
@@ -462,7 +462,7 @@ describe('a TTL check', () => {
     expect(statuses.slice(1)).toEqual(['far critical: TTL expired', 'past critical: TTL expired']);
   });
 
-  test('only TTL checks take reports', () => {
+  test('is the only type that accepts updates', () => {
     checks.add('s', { scriptArgs: ['x'], intervalMs: 1000 }, critical);
     for (const id of ['s', 'nobody']) {
       expect(() => checks.updateTtl(id, 'passing', '')).toThrow(`CheckID "${id}" does not have associated TTL`);
@@ -476,7 +476,7 @@ test.each([
   ['activating\n', 3, 'warning: Service "nginx" is activating'],
   ['failed\n', 3, 'critical: Service "nginx" is failed'],
   ['No bus.\nHost is down\n', 1, 'critical: Service "nginx" cannot be looked at by systemctl: No bus.'],
-])('a service of the operating system that systemd calls %j', async (answer, exitCode, expected) => {
+])('an OS service check maps the systemctl output %j to a status', async (answer, exitCode, expected) => {
   programs.plan = () => ({ output: Buffer.from(answer), exitCode });
   checks.add('os', { osService: 'nginx', intervalMs: 1000 }, critical);
   await clock.advance(1500);

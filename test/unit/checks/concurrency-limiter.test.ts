@@ -3,7 +3,7 @@ import { Limiter } from '../../../src/checks/concurrency-limiter.ts';
 import { sleep } from '../../../src/interfaces/index.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
-test('never more than its number run, in the order they came, and all run', async () => {
+test('all tasks run in FIFO order within the concurrency limit', async () => {
   const clock = new VirtualClock();
   const limiter = new Limiter(3);
   const started: number[] = [];

@@ -36,7 +36,7 @@ async function listen(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** A port on which nobody listens. */
+/** Returns a port without a listener. */
 async function closedPort(): Promise<number> {
   const server = createTcpServer();
   const port = await listen(server);
@@ -70,7 +70,7 @@ function http(url: string, more: Partial<HttpCheckOptions> = {}): CheckRunner {
 
 type Seen = IncomingMessage & { body: string; from: number | undefined };
 
-/** A server whose requests are kept. */
+/** Starts a server that records its requests. */
 async function serve(listener: RequestListener): Promise<{ port: number; seen: Seen[] }> {
   const seen: Seen[] = [];
   const server = createHttpServer((request, response) => {
@@ -106,7 +106,7 @@ describe('an HTTP check', () => {
     });
   });
 
-  test('sends the peer’s header lines on a connection of its own', async () => {
+  test('sends the same headers as Consul, on a new connection for each run', async () => {
     const { port, seen } = await serve((_request, response) => response.end());
     await once(http(`http://127.0.0.1:${port}/`));
     await once(http(`http://127.0.0.1:${port}/`));
@@ -120,7 +120,7 @@ describe('an HTTP check', () => {
     expect(seen[0]!.from).not.toBe(seen[1]!.from);
   });
 
-  test('sends its own header lines, repeated ones too, and a body with any method', async () => {
+  test('sends configured headers, including repeated ones, and a body with any method', async () => {
     const { port, seen } = await serve((_request, response) => response.end());
     const header = { Host: ['virtual.example'], 'X-Many': ['a', 'b'], accept: ['application/json'] };
     await once(http(`http://user:secret@127.0.0.1:${port}/`, { method: 'PUT', header, body: '{"a":1}' }));
@@ -136,14 +136,14 @@ describe('an HTTP check', () => {
     expect(raw.filter((_text, at) => at % 2 === 1 && raw[at - 1] === 'X-Many')).toEqual(['a', 'b']);
   });
 
-  test('keeps the end of the body, unzipped', async () => {
+  test('keeps the end of the decompressed body', async () => {
     const { port } = await serve((_request, response) => {
       response.writeHead(200, { 'Content-Encoding': 'gzip' }).end(gzipSync(`${'x'.repeat(10_000)}the end`));
     });
     expect((await once(http(`http://127.0.0.1:${port}/`, { outputBytesMax: 7 }))).output).toMatch(/Output: the end$/);
   });
 
-  test('a body that breaks off does not change the verdict', async () => {
+  test('keeps its status if the body is truncated', async () => {
     const { port } = await serve((_request, response) => {
       response.writeHead(200, { 'Content-Length': '100' }).write('half');
       setTimeout(() => response.destroy(), 20);
@@ -181,7 +181,7 @@ describe('an HTTP check', () => {
     expect(other.seen[0]!.headers).toHaveProperty('x-plain', 'y');
   });
 
-  test('says in Go’s words why it failed', async () => {
+  test('reports failures with the error messages of Go', async () => {
     const closed = await closedPort();
     const { port } = await serve((request) => request.socket.destroy());
     const cases: [string, string][] = [
@@ -199,7 +199,7 @@ describe('an HTTP check', () => {
     for (const [url, output] of cases) expect(await once(http(url))).toEqual({ status: 'critical', output });
   });
 
-  test('follows to where it is sent, or takes that for the answer', async () => {
+  test('treats a redirect as the final response if redirects are disabled', async () => {
     const { port } = await serve(({ url }, response) => {
       if (url === '/here') response.writeHead(302, { Location: '/there' }).end('elsewhere');
       else response.end('found');
@@ -212,7 +212,7 @@ describe('an HTTP check', () => {
     });
   });
 
-  test('ends at its timeout, and at an abort', async () => {
+  test('ends on timeout and on abort', async () => {
     const { port } = await serve(() => undefined);
     const url = `http://127.0.0.1:${port}/`;
     expect(await once(http(url, { timeoutMs: 50 }))).toEqual({
@@ -236,12 +236,12 @@ describe('an HTTP check', () => {
       `HTTP GET ${url}: 200 OK Output: safe`,
     );
     expect(await output({ tls: { ca: cert } })).toContain('altnames');
-    // An authority that this machine was told to trust, as a company's own.
+    // The system trusts this CA, as it would a corporate one.
     const roots = (): readonly string[] | undefined => systemRoots({ SSL_CERT_FILE: path });
     expect(await output({ tls: { roots }, serverName: 'named.example' })).toBe(`HTTP GET ${url}: 200 OK Output: safe`);
   });
 
-  test('a server that speaks nothing newer than TLS 1.1 is found where nothing is verified', async () => {
+  test('connects to a TLS 1.1 server if verification is disabled', async () => {
     const old = { minVersion: 'TLSv1.1', maxVersion: 'TLSv1.1', ciphers: 'DEFAULT:@SECLEVEL=0' } as const;
     const { cert, key } = await selfSigned('DNS:named.example');
     const port = await listen(createHttpsServer({ cert, key, ...old }, (_request, response) => response.end('old')));
@@ -270,14 +270,14 @@ describe('a TCP check', () => {
     expect((await once(tcp('no-port'))).output).toBe('dial tcp: address no-port: missing port in address');
   });
 
-  test('an abort ends it', async () => {
+  test('ends on abort', async () => {
     const abort = new AbortController();
     const running = once(tcp('127.0.0.1:1'), abort.signal);
     abort.abort(new Error('removed'));
     await expect(running).rejects.toThrow('removed');
   });
 
-  test('with TLS wants a certificate that it can trust', async () => {
+  test('requires a trusted certificate with TLS', async () => {
     const { cert, key } = await selfSigned('DNS:named.example');
     const target = `127.0.0.1:${await listen(createTlsServer({ cert, key }))}`;
     const status = async (port: string, secure: Parameters<typeof tcpRunner>[0]['secure']): Promise<string> =>
@@ -292,7 +292,7 @@ describe('a TCP check', () => {
 
 describe('a UDP check', () => {
   const udp = (target: string, timeoutMs = 10_000): CheckRunner => udpRunner({ target, timeoutMs, clock });
-  /** @param answers whether it sends back what comes. */
+  /** @param echoes whether the socket echoes each datagram. */
   async function bind(answers: boolean): Promise<{ readonly port: number; readonly seen: number[] }> {
     const socket = createSocket('udp4');
     const seen: number[] = [];
@@ -305,7 +305,7 @@ describe('a UDP check', () => {
     return { port: socket.address().port, seen };
   }
 
-  test('passes when somebody answers an empty datagram, or nobody says no', async () => {
+  test('passes if the empty datagram gets a response or causes no error', async () => {
     const echo = await bind(true);
     for (const host of ['127.0.0.1', 'localhost', '']) {
       const target = `${host}:${echo.port}`;
@@ -317,7 +317,7 @@ describe('a UDP check', () => {
     expect(silent.seen).toEqual([0]);
   });
 
-  test('is critical when nobody listens, and without a port', async () => {
+  test('is critical if the port is closed or missing', async () => {
     const { port } = await bind(false);
     cleanups.pop()!();
     expect(await once(udp(`127.0.0.1:${port}`))).toEqual({
@@ -327,7 +327,7 @@ describe('a UDP check', () => {
     expect((await once(udp('no-port'))).output).toBe('dial udp: address no-port: missing port in address');
   });
 
-  test('an abort ends it', async () => {
+  test('ends on abort', async () => {
     const { port } = await bind(false);
     const abort = new AbortController();
     const running = once(udp(`127.0.0.1:${port}`), abort.signal);
@@ -349,7 +349,7 @@ describe('an HTTP/2 ping', () => {
       ...more,
     });
 
-  test('passes when it is answered, with and without TLS', async () => {
+  test('passes if the ping is acknowledged, with and without TLS', async () => {
     const port = await listen(createHttp2Server());
     const passing = { status: 'passing', output: 'HTTP2 ping was successful' };
     expect(await once(ping(`127.0.0.1:${port}`))).toEqual(passing);
@@ -361,7 +361,7 @@ describe('an HTTP/2 ping', () => {
     expect((await once(ping(secure, { useTls: true }))).output).toBe('x509: certificate signed by unknown authority');
   });
 
-  test('is critical where nobody listens, nobody speaks HTTP/2, or nobody answers', async () => {
+  test('is critical if the port is closed, the server lacks HTTP/2 or the ping times out', async () => {
     const closed = `127.0.0.1:${await closedPort()}`;
     expect((await once(ping(closed))).output).toBe(`dial tcp ${closed}: connect: connection refused`);
     const { port } = await serve((_request, response) => response.end());
@@ -415,7 +415,7 @@ describe('a gRPC check', () => {
       ...more,
     });
 
-  /** A health service: names → status; `slow` never answers. */
+  /** Starts a health service with a status for each name. The service `slow` never responds. */
   async function serveHealth(
     services: Readonly<Record<string, number>>,
     credentials = grpc.ServerCredentials.createInsecure(),
@@ -463,7 +463,7 @@ describe('a gRPC check', () => {
     );
   });
 
-  test('over TLS to an address: the certificate must be for it; without verification any will do', async () => {
+  test('requires a certificate for the target IP address, unless verification is disabled', async () => {
     const warn = vi.spyOn(process, 'emitWarning');
     for (const [names, status] of [
       ['IP:127.0.0.1', 'passing'],
@@ -475,12 +475,12 @@ describe('a gRPC check', () => {
       expect((await once(runner(at, 10_000, { useTls: true, tls: { ca: cert } }))).status).toBe(status);
       expect((await once(runner(at, 10_000, { useTls: true, skipVerify: true }))).status).toBe('passing');
     }
-    // What newer Node refuses, this one warns of.
+    // An IP address as the SNI name causes a warning here, and an error on newer Node.js versions.
     expect(warn).not.toHaveBeenCalled();
     warn.mockRestore();
   });
 
-  test('a proxy of the environment is not asked', async () => {
+  test('ignores proxy environment variables', async () => {
     const at = `127.0.0.1:${await serveHealth({ '': 1 })}`;
     vi.stubEnv('http_proxy', `http://127.0.0.1:${await closedPort()}`);
     vi.stubEnv('no_proxy', '');
@@ -488,7 +488,7 @@ describe('a gRPC check', () => {
     expect((await once(runner(at))).status).toBe('passing');
   });
 
-  test('nobody there is Unavailable', async () => {
+  test('reports Unavailable for a closed port', async () => {
     const result = await once(runner(`127.0.0.1:${await closedPort()}`));
     expect(result).toMatchObject({
       status: 'critical',
@@ -496,7 +496,7 @@ describe('a gRPC check', () => {
     });
   });
 
-  test('the two messages by hand', () => {
+  test('encodes the request and decodes the response', () => {
     expect(encodeHealthRequest('')).toEqual(Buffer.alloc(0));
     expect(encodeHealthRequest('web')).toEqual(Buffer.from([0x0a, 3, 0x77, 0x65, 0x62]));
     expect(encodeHealthRequest('x'.repeat(200)).subarray(0, 3)).toEqual(Buffer.from([0x0a, 0xc8, 0x01]));
@@ -518,7 +518,7 @@ test.each([
   expect(splitHostPort(text)).toEqual(expected);
 });
 
-test('dial errors of several addresses tell the first', () => {
+test('a dial error for several addresses reports the first one', () => {
   const one = Object.assign(new Error('x'), { code: 'ECONNREFUSED', address: '::1', port: 80 });
   const error = Object.assign(new AggregateError([one]), { code: 'ECONNREFUSED' });
   expect(dialErrorText(error, 'localhost:80')).toBe('dial tcp [::1]:80: connect: connection refused');

@@ -33,7 +33,7 @@ describe('the limit of an output', () => {
   });
 });
 
-test('a tail buffer holds the last bytes of whatever came, in whatever pieces', () => {
+test('a tail buffer holds the last bytes of its input, regardless of chunk boundaries', () => {
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 20 })), fc.integer({ min: 0, max: 30 }), (chunks, bytesMax) => {
       const tail = new TailBuffer(bytesMax);

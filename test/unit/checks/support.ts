@@ -6,7 +6,7 @@ export interface LogLine {
   readonly fields: LogFields;
 }
 
-/** A logger that keeps its lines. */
+/** Returns a logger that records its lines. */
 export function recordingLogger(): { readonly logger: Logger; readonly lines: LogLine[] } {
   const lines: LogLine[] = [];
   const write =
@@ -25,7 +25,7 @@ export function recordingLogger(): { readonly logger: Logger; readonly lines: Lo
   return { logger, lines };
 }
 
-/** Metrics that keep their counters. */
+/** Returns metrics that record their counters. */
 export function recordingMetrics(): { readonly metrics: Metrics; readonly counters: Map<string, number> } {
   const counters = new Map<string, number>();
   const metrics: Metrics = {

@@ -15,15 +15,15 @@ test.each([
   ['without thresholds every result counts', 0, 0, 'pcwcp', 'yyyyy'],
   ['the very first result counts at once', 3, 3, 'c', 'y'],
   ['the very first result counts at once', 3, 3, 'p', 'y'],
-  ['failures count from the third in a row on', 3, 3, 'pcccc', 'y--yy'],
-  ['a success in between starts the count anew', 0, 3, 'pccpccc', 'y--y--y'],
-  ['warning and passing are one kind', 3, 0, 'cpwp', 'y--y'],
-  ['successes count from the third in a row on', 3, 1, 'ccppcppp', 'yy--y--y'],
+  ['failures count from the third consecutive one', 3, 3, 'pcccc', 'y--yy'],
+  ['a success resets the failure count', 0, 3, 'pccpccc', 'y--y--y'],
+  ['warning and passing both count as success', 3, 0, 'cpwp', 'y--y'],
+  ['successes count from the third consecutive one', 3, 1, 'ccppcppp', 'yy--y--y'],
 ])('%s (%i, %i, %s)', (_name, success, failures, results, expected) => {
   expect(counted(success, failures, results)).toBe(expected);
 });
 
-test('a result counts if and only if it is the n-th of its kind in a row, or the first of all', () => {
+test('a result counts exactly if it reaches the threshold of its kind or belongs to the initial streak', () => {
   const arbitrary = fc.array(fc.constantFrom('p', 'w', 'c'), { minLength: 1, maxLength: 40 });
   fc.assert(
     fc.property(arbitrary, fc.nat(4), fc.nat(4), (list, success, failures) => {
@@ -40,7 +40,7 @@ test('a result counts if and only if it is the n-th of its kind in a row, or the
   );
 });
 
-test('failures that are too few for critical may be enough for warning', () => {
+test('failures below the critical threshold can reach the warning threshold', () => {
   const statuses = (failuresBeforeWarning: number): string[] => {
     const thresholds = new Thresholds({ successBeforePassing: 0, failuresBeforeCritical: 4, failuresBeforeWarning });
     return Array.from('pccccpc', (letter) => {
