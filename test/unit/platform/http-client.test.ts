@@ -9,7 +9,7 @@ const { cert, key } = await authority.issue('localhost');
 const server = createServer({ cert, key }, (_, response) => response.writeHead(203).end('hello'));
 afterEach(() => server.close());
 
-test('a server is believed when its certificate comes from the authority that was named', async () => {
+test('a server is trusted only if the given CA issued its certificate', async () => {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const url = `https://localhost:${(server.address() as AddressInfo).port}/`;
   const ask = (ca?: string) =>

@@ -21,7 +21,7 @@ function open(options: Partial<MetricsOptions> = {}, wallStartMs = start) {
 }
 
 describe('an interval', () => {
-  test('is readable when it is complete, with the arithmetic of its observations', () => {
+  test('is returned with its statistics once it is complete', () => {
     const { clock, metrics, snapshot } = open();
     for (const value of [2, 4, 4, 4, 5, 5, 7, 9]) metrics.sample(['raft', 'commitTime'], value);
     metrics.count(['serf', 'events']);
@@ -64,7 +64,7 @@ describe('an interval', () => {
     });
   });
 
-  test('is told to whoever listens, when it ends', () => {
+  test('is passed to the listeners when it ends', () => {
     const { clock, metrics, onInterval } = open();
     const ended: string[] = [];
     const leave = onInterval(({ Counters }) => void ended.push(Counters.map(({ Name }) => Name).join()));
@@ -76,7 +76,7 @@ describe('an interval', () => {
     expect(ended).toEqual(['consul.a', 'consul.b']);
   });
 
-  test('begins and ends at whole ten seconds of wall time', () => {
+  test('is aligned to multiples of ten seconds of wall time', () => {
     const { clock, metrics, snapshot } = open({}, start + 7000);
     metrics.count(['a']);
     expect(snapshot()).toMatchObject({ Timestamp: '2026-11-20 10:22:20 +0000 UTC', Counters: [{ Sum: 1 }] });
@@ -100,7 +100,7 @@ describe('an interval', () => {
     ]);
   });
 
-  test('counts what is beyond the limit of series instead of taking it in', () => {
+  test('drops and counts series beyond the limit', () => {
     const { clock, metrics, snapshot } = open();
     for (let n = 0; n < metricsSeriesMax + 3; n++) metrics.count(['q'], 1, [{ name: 'n', value: String(n) }]);
     metrics.gauge(['g'], 1);
@@ -143,23 +143,23 @@ describe('names', () => {
   });
 
   test.each<[string, readonly string[], boolean, string, boolean]>([
-    ['no rule, pass by default', [], true, 'consul.a', true],
-    ['no rule, drop by default', [], false, 'consul.a', false],
-    ['dropped by a rule', ['-consul.a'], true, 'consul.a.b', false],
-    ['not dropped by a rule for others', ['-consul.b'], true, 'consul.a.b', true],
-    ['let pass by a rule', ['+consul.a'], false, 'consul.ab', true],
+    ['without rules, the default allows', [], true, 'consul.a', true],
+    ['without rules, the default blocks', [], false, 'consul.a', false],
+    ['a matching rule blocks', ['-consul.a'], true, 'consul.a.b', false],
+    ['a rule for another prefix does not block', ['-consul.b'], true, 'consul.a.b', true],
+    ['a matching rule allows', ['+consul.a'], false, 'consul.ab', true],
     ['the longer rule wins', ['-consul.a', '+consul.a.b'], true, 'consul.a.b.c', true],
     ['the longer rule wins in any order', ['+consul.a.b', '-consul.a'], true, 'consul.a.x', false],
-    ['of equal rules the dropping one wins', ['+consul.a', '-consul.a'], true, 'consul.a', false],
+    ['the blocking rule wins for equal prefixes', ['+consul.a', '-consul.a'], true, 'consul.a', false],
   ])('%s', (_title, rules, byDefault, name, passes) => {
     expect(prefixFilter(rules, byDefault)(name)).toBe(passes);
   });
 
-  test('a filter rule without sign is refused', () => {
+  test('a filter rule without a sign is rejected', () => {
     expect(() => prefixFilter(['consul.a'], true)).toThrow(`Filter rule must begin with either '+' or '-': "consul.a"`);
   });
 
-  test('the filter holds for every kind and every receiver', () => {
+  test('the filter applies to every metric type and exporter', () => {
     const { metrics, snapshot, prometheus } = open({ prefixFilter: ['-consul'], prometheusRetentionMs: 60_000 });
     metrics.count(['a']);
     metrics.gauge(['b'], 1);
@@ -174,7 +174,7 @@ describe('Prometheus text', () => {
     expect(open({ prometheusRetentionMs: 0 }).prometheus()).toBeNull();
   });
 
-  test('has counters that grow, gauges, and summaries with quantiles, sum and count', () => {
+  test('has cumulative counters, gauges, and summaries with quantiles, sum and count', () => {
     const { clock, metrics, prometheus } = open({ prometheusRetentionMs: 60_000 });
     metrics.count(['rpc', 'request'], 2);
     clock.advanceSync(20_000);
@@ -208,14 +208,14 @@ describe('Prometheus text', () => {
     expect(prometheus()).toContain('consul_s{quantile="0.99"} NaN\nconsul_s_sum 5\nconsul_s_count 1\n');
   });
 
-  test('quantiles are of the newest 512 observations', () => {
+  test('quantiles use the latest 512 observations', () => {
     const { metrics, prometheus } = open({ prometheusRetentionMs: 60_000 });
     for (let n = 0; n < 512; n++) metrics.sample(['s'], 1000);
     for (let n = 0; n < 512; n++) metrics.sample(['s'], 1);
     expect(prometheus()).toContain('consul_s{quantile="0.99"} 1\n');
   });
 
-  test('a series vanishes after the retention time, and others of its name stay', () => {
+  test('a series expires after the retention time without affecting others of its name', () => {
     const { clock, metrics, prometheus } = open({ prometheusRetentionMs: 60_000 });
     metrics.count(['q'], 1, [{ name: 'service', value: 'gone' }]);
     metrics.gauge(['g'], 1);
@@ -249,7 +249,7 @@ describe('Prometheus text', () => {
     expect(prometheus()!.match(/# TYPE consul_x /g)).toHaveLength(1);
   });
 
-  test('takes no more series than the limit until others vanish', () => {
+  test('accepts no series beyond the limit until others expire', () => {
     const { clock, metrics, prometheus } = open({ prometheusRetentionMs: 60_000 });
     const count = (value: string): void => metrics.count(['q'], 1, [{ name: 'n', value }]);
     for (let n = 0; n < metricsSeriesMax; n++) count(String(n));
@@ -270,7 +270,7 @@ describe('statsd', () => {
     return { clock, sent, metrics };
   };
 
-  test('lines leave together after 100 ms', () => {
+  test('lines are batched for 100 ms', () => {
     const { clock, sent, metrics } = observe();
     metrics.count(['c'], 2, [{ name: 'service', value: 'web:1' }]);
     metrics.gauge(['g'], 1.5);
@@ -309,8 +309,8 @@ describe('statsd', () => {
   });
 });
 
-describe('the process', () => {
-  test('reports heap, system bytes and open handles under the known names', () => {
+describe('runtime metrics', () => {
+  test('report heap, system bytes and open handles under Consul’s names', () => {
     const runtime = startRuntimeMetrics();
     const { snapshot, prometheus } = open({ ...runtime, prometheusRetentionMs: 60_000 });
     const gauges = new Map(snapshot().Gauges.map(({ Name, Value }) => [Name, Value]));
@@ -318,7 +318,7 @@ describe('the process', () => {
     expect(gauges.get('consul.runtime.sys_bytes')).toBeGreaterThan(gauges.get('consul.runtime.alloc_bytes')!);
     expect(gauges.has('consul.runtime.num_goroutines')).toBe(true);
     expect([...gauges.values()].filter((value) => !Number.isFinite(value))).toEqual([]);
-    // The expression of golden/http/metrics-prometheus.json.
+    // The pattern is from golden/http/metrics-prometheus.json.
     expect(prometheus()).toMatch(/# TYPE consul_runtime_alloc_bytes gauge\nconsul_runtime_alloc_bytes [0-9.e+]+\n/);
     expect(prometheus()).toMatch(/\nprocess_resident_memory_bytes \d+\n/);
     runtime.stop();

@@ -1,4 +1,4 @@
-// One suite for both kinds of each port: what the simulated network promises, the real one keeps.
+// The same tests run against the simulated and the real network.
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { describe, expect, test } from 'vitest';
@@ -16,11 +16,11 @@ const timeoutMs = 5_000;
 interface World {
   readonly datagrams: DatagramNetwork;
   readonly streams: StreamNetwork;
-  /** Lets time pass until `condition` holds. */
+  /** Advances time until `condition` holds. */
   readonly until: (condition: () => boolean) => Promise<void>;
-  /** Lets a moment pass. */
+  /** Advances time by one tick. */
   readonly turn: () => Promise<void>;
-  /** Settles a promise that needs time to pass. */
+  /** Advances time until a promise settles. */
   readonly settle: <T>(promise: Promise<T>) => Promise<T>;
 }
 
@@ -62,7 +62,7 @@ const worlds: readonly (readonly [string, () => World])[] = [
   ],
 ];
 
-/** One end of a stream, and what happened on it. */
+/** Records the events on one end of a stream. */
 function record(stream: Stream): { readonly data: Buffer[]; ended: boolean; drained: number; closed?: Error | null } {
   const seen: { readonly data: Buffer[]; ended: boolean; drained: number; closed?: Error | null } = {
     data: [],
@@ -86,7 +86,7 @@ function record(stream: Stream): { readonly data: Buffer[]; ended: boolean; drai
 }
 
 describe.each(worlds)('%s packets', (_, makeWorld) => {
-  test('arrive whole, with the sender they came from, and can be answered', async () => {
+  test('arrive intact with the sender’s address, and can be replied to', async () => {
     const { datagrams, until, settle } = makeWorld();
     const seen: { readonly text: string; readonly from: Endpoint }[] = [];
     const server = await settle(
@@ -121,7 +121,7 @@ describe.each(worlds)('%s packets', (_, makeWorld) => {
     server.close();
   });
 
-  test('a port is bound once, and is free after close', async () => {
+  test('need a port that is not yet bound, and close frees it', async () => {
     const { datagrams, settle } = makeWorld();
     const first = await settle(datagrams.bind(anyPort, () => {}));
     await expect(settle(datagrams.bind(first.local, () => {}))).rejects.toThrow('address already in use');
@@ -132,7 +132,7 @@ describe.each(worlds)('%s packets', (_, makeWorld) => {
     again.close();
   });
 
-  test('what cannot be sent is lost without an error', async () => {
+  test('that cannot be sent are dropped without an error', async () => {
     const { datagrams, until, settle } = makeWorld();
     let arrived = 0;
     const socket = await settle(datagrams.bind(anyPort, () => arrived++));
@@ -145,7 +145,7 @@ describe.each(worlds)('%s packets', (_, makeWorld) => {
     expect(() => socket.send(new Uint8Array(3), socket.local)).not.toThrow();
   });
 
-  test('an address that is not ours cannot be bound', async () => {
+  test('cannot be received on a non-local address', async () => {
     const { datagrams, settle } = makeWorld();
     await expect(settle(datagrams.bind({ address: '192.0.2.1', port: 0 }, () => {}))).rejects.toThrow(
       'cannot assign requested address',
@@ -168,7 +168,7 @@ describe.each(worlds)('%s streams', (_, makeWorld) => {
     return { world, here, there: there!, close: () => listener.close() };
   }
 
-  test('carry bytes in order both ways and end each half on its own', async () => {
+  test('carry bytes in order in both directions, and each direction closes independently', async () => {
     const { world, here, there, close } = await pair();
     const seenHere = record(here);
     const seenThere = record(there);
@@ -186,7 +186,7 @@ describe.each(worlds)('%s streams', (_, makeWorld) => {
     await close();
   });
 
-  test('know both ends', async () => {
+  test('report the local and remote addresses', async () => {
     const { here, there, close } = await pair();
     expect(here.remote).toEqual(there.local);
     expect(there.remote).toEqual(here.local);
@@ -195,7 +195,7 @@ describe.each(worlds)('%s streams', (_, makeWorld) => {
     await close();
   });
 
-  test('lose nothing that comes before anyone subscribes, nor when the reader changes', async () => {
+  test('lose no data before the first subscription or when the subscriber changes', async () => {
     const { world, here, there, close } = await pair();
     here.write(Buffer.from('early'));
     const idle = record(here);
@@ -214,7 +214,7 @@ describe.each(worlds)('%s streams', (_, makeWorld) => {
     await close();
   });
 
-  test('a paused reader slows the writer, and everything arrives in the end', async () => {
+  test('apply backpressure from a paused reader and lose no data', async () => {
     const { world, here, there, close } = await pair();
     const seenHere = record(here);
     const seenThere = record(there);
@@ -236,7 +236,7 @@ describe.each(worlds)('%s streams', (_, makeWorld) => {
     await close();
   });
 
-  test('destroy ends both sides', async () => {
+  test('close on both ends after destroy', async () => {
     const { world, here, there, close } = await pair();
     const seenHere = record(here);
     const seenThere = record(there);
@@ -244,7 +244,7 @@ describe.each(worlds)('%s streams', (_, makeWorld) => {
     await world.until(() => seenHere.closed !== undefined);
     expect(seenHere.closed).toBeNull();
     await world.until(() => seenThere.ended);
-    // The end of one side is no news about the other until it writes.
+    // The other end detects the full close only when it writes.
     while (seenThere.closed === undefined) {
       there.write(Buffer.from('anyone?'));
       await world.turn();
@@ -254,7 +254,7 @@ describe.each(worlds)('%s streams', (_, makeWorld) => {
     await close();
   });
 
-  test('nobody listening refuses', async () => {
+  test('fail to connect to a closed port', async () => {
     const world = makeWorld();
     const listener = await world.settle(world.streams.listen(anyPort, () => {}));
     await listener.close();
@@ -263,14 +263,14 @@ describe.each(worlds)('%s streams', (_, makeWorld) => {
     );
   });
 
-  test('connecting can be given up', async () => {
+  test('stop connecting on abort', async () => {
     const world = makeWorld();
     const reason = new Error('changed my mind');
     const options = { timeoutMs, signal: AbortSignal.abort(reason) };
     await expect(world.settle(world.streams.connect({ address, port: 9 }, options))).rejects.toBe(reason);
   });
 
-  test('a port is listened on once', async () => {
+  test('cannot listen on a port that is in use', async () => {
     const world = makeWorld();
     const listener = await world.settle(world.streams.listen(anyPort, () => {}));
     await expect(world.settle(world.streams.listen(listener.local, () => {}))).rejects.toThrow('already in use');
@@ -279,7 +279,7 @@ describe.each(worlds)('%s streams', (_, makeWorld) => {
 });
 
 describe('a real stream', () => {
-  /** How the system gets what is written, a list a call. */
+  /** Returns a stream that records the chunks of each system call. */
   function written(): { readonly stream: TcpStream; readonly calls: string[][] } {
     const calls: string[][] = [];
     const socket = new Duplex({
@@ -293,7 +293,7 @@ describe('a real stream', () => {
     return { stream: new TcpStream(socket as Socket, ends), calls };
   }
 
-  test('sends what is written in one turn together', async () => {
+  test('combines the writes of one tick', async () => {
     const { stream, calls } = written();
     for (const text of ['a', 'b', 'c']) stream.write(Buffer.from(text));
     await new Promise((resolve) => setImmediate(resolve));
@@ -302,7 +302,7 @@ describe('a real stream', () => {
     expect(calls).toEqual([['a', 'b', 'c'], ['d']]);
   });
 
-  test('says its last words before it is destroyed', () => {
+  test('flushes pending writes before it is destroyed', () => {
     const { stream, calls } = written();
     stream.write(Buffer.from('farewell'));
     stream.destroy();

@@ -9,7 +9,7 @@ const runner = new SystemProcessRunner({ clock: new SystemClock() });
 const limits = { timeoutMs: 20_000, outputBytesMax: 4096 };
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8');
 
-/** Whether the process lives (a zombie does not). */
+/** Whether the process is running. A zombie does not count. */
 function alive(pid: number): boolean {
   try {
     return !/\) Z /.test(readFileSync(`/proc/${pid}/stat`, 'utf8'));
@@ -22,24 +22,24 @@ async function waitGone(pid: number): Promise<void> {
   while (alive(pid)) await new Promise((resolve) => setTimeout(resolve, 5));
 }
 
-describe('a program of the host', () => {
-  test('gives its exit code and both its outputs', async () => {
+describe('the process runner', () => {
+  test('returns the exit code, stdout and stderr', async () => {
     const result = await runner.run(['sh', '-c', 'echo out; echo err >&2; exit 3'], limits);
     expect(result).toMatchObject({ exitCode: 3, signal: null, timedOut: false, outputBytesTotal: 8 });
     expect(text(result.output).split('\n').sort()).toEqual(['', 'err', 'out']);
   });
 
-  test('keeps the end of its output and counts all of it', async () => {
+  test('keeps the end of the output and counts all of it', async () => {
     const result = await runner.run(['sh', '-c', 'printf 0123456789'], { ...limits, outputBytesMax: 4 });
     expect([text(result.output), result.outputBytesTotal]).toEqual(['6789', 10]);
   });
 
-  test('has stdin at its end, the environment of the agent and what is added', async () => {
+  test('provides an empty stdin and the agent’s environment with additions', async () => {
     const result = await runner.run(['sh', '-c', 'cat; echo "$PATH:$ADDED"'], { ...limits, env: { ADDED: 'yes' } });
     expect(text(result.output)).toBe(`${process.env['PATH']}:yes\n`);
   });
 
-  test('gets its input, and its output is told as it comes', async () => {
+  test('passes the input and streams the output', async () => {
     const seen: string[] = [];
     const result = await runner.run(['sh', '-c', 'read line; echo "got $line"; cat >&2'], {
       ...limits,
@@ -50,16 +50,16 @@ describe('a program of the host', () => {
     expect(result.outputBytesTotal).toBe('got one\ntwo\n'.length);
   });
 
-  test('need not read its input', async () => {
+  test('tolerates a program that does not read its input', async () => {
     const result = await runner.run(['true'], { ...limits, input: Buffer.alloc(1_000_000) });
     expect(result.exitCode).toBe(0);
   });
 
-  test('killed by a signal: the signal is told', async () => {
+  test('reports the signal that killed a program', async () => {
     expect(await runner.run(['sh', '-c', 'kill -9 $$'], limits)).toMatchObject({ exitCode: null, signal: 'SIGKILL' });
   });
 
-  test('at its timeout the whole group is killed, also who ignores other signals', async () => {
+  test('kills the whole process group on timeout, even processes that ignore other signals', async () => {
     const seen: string[] = [];
     const result = await runner.run(['sh', '-c', 'trap "" TERM HUP; sleep 1000 & echo $!; echo $$; wait'], {
       ...limits,
@@ -73,7 +73,7 @@ describe('a program of the host', () => {
     for (const pid of pids) await waitGone(pid);
   });
 
-  test('who left the group and holds the output does not hold the result', async () => {
+  test('does not wait for a process that left the group and holds the output open', async () => {
     const result = await runner.run(['sh', '-c', 'setsid sleep 5 & sleep 5'], { ...limits, timeoutMs: 200 });
     expect(result.timedOut).toBe(true);
   });
@@ -91,7 +91,7 @@ describe('a program of the host', () => {
     await expect(running).rejects.toThrow('agent stops');
   });
 
-  test('that cannot start says why in Go’s words', async () => {
+  test('reports start failures with the error messages of Go', async () => {
     const dir = mkdtempSync(join(tmpdir(), 'portolan-runner-'));
     try {
       writeFileSync(join(dir, 'plain'), 'text', { mode: 0o644 });

@@ -1,10 +1,10 @@
-// Lines for a statsite: they arrive over TCP, also after the connection was lost.
+// Tests the TCP connection to statsite.
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { expect, test } from 'vitest';
 import { openStatsiteSocket } from '../../../src/platform/metrics/statsd.ts';
 
-test('lines arrive, and again after the connection was lost', async () => {
+test('lines arrive, also after a reconnect', async () => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const statsite = openStatsiteSocket(`127.0.0.1:${(server.address() as AddressInfo).port}`);

@@ -24,7 +24,7 @@ test('a delay above 2^31 ms does not fire at once, and a cancelled timer never d
   timers[0]!.cancel();
 });
 
-test('long delays share a few lengths, none of them shorter than what was asked for', () => {
+test('long delays are rounded up to a few shared values', () => {
   const set = vi.spyOn(globalThis, 'setTimeout');
   try {
     const clock = new SystemClock();
@@ -39,7 +39,7 @@ test('long delays share a few lengths, none of them shorter than what was asked 
   }
 });
 
-test('real chance: UUIDs of version 4, bytes of the length asked, numbers below 1', () => {
+test('SystemRandom returns version 4 UUIDs, the requested number of bytes and numbers below 1', () => {
   const random = new SystemRandom();
   expect(random.uuid()).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-4/);
   expect(random.uuid()).not.toBe(random.uuid());

@@ -10,7 +10,7 @@ let directory = '';
 beforeEach(() => (directory = mkdtempSync(join(tmpdir(), 'portolan-notify-'))));
 afterEach(() => rmSync(directory, { recursive: true }));
 
-/** A program in the place of systemd-notify. */
+/** Writes a fake systemd-notify. */
 function helper(script: string): string {
   const path = join(directory, 'notify');
   writeFileSync(path, `#!/bin/sh\n${script}\n`);
@@ -26,7 +26,7 @@ async function notify(variables: Record<string, string>, command: string): Promi
   return written.join('');
 }
 
-test('the helper is told the socket and the state', async () => {
+test('systemd-notify receives the socket and --ready', async () => {
   const out = join(directory, 'out');
   const command = helper(`echo "$NOTIFY_SOCKET $*" > ${out}`);
   expect(await notify({ NOTIFY_SOCKET: '/run/n', PATH: '/usr/bin:/bin' }, command)).toBe('');
@@ -40,7 +40,7 @@ test('nothing is started without NOTIFY_SOCKET', async () => {
 test.each([
   ['is missing', () => join(directory, 'missing'), /ENOENT/],
   ['fails', () => helper('exit 3'), /exit code 3/],
-])('a helper that %s is logged and nothing else', async (_title, command, reason) => {
+])('a systemd-notify that %s only causes a warning', async (_title, command, reason) => {
   const log = await notify({ NOTIFY_SOCKET: '/run/n' }, command());
   expect(log).toMatch(/\[WARN\] {2}agent: systemd was not told that the agent is ready/);
   expect(log).toMatch(reason);

@@ -1,4 +1,4 @@
-// The engine client against a server of this process on a unix socket: what a real engine does seldom or never.
+// Tests the engine client against an in-process server on a Unix socket, for cases that a real engine rarely produces.
 import { mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse, type Server } from 'node:http';
 import { type AddressInfo, Socket } from 'node:net';
@@ -59,7 +59,7 @@ const json = (response: ServerResponse, status: number, body: unknown): void => 
 };
 
 describe('requests', () => {
-  test('agree on the API version once, and use the engine’s when it is older', async () => {
+  test('negotiate the API version once and use the engine’s if it is older', async () => {
     answer = (_request, response) => json(response, 200, []);
     const docker = engine();
     await Promise.all([docker.listContainers({ all: true }), docker.listContainers({ all: false })]);
@@ -70,13 +70,13 @@ describe('requests', () => {
     ]);
   });
 
-  test('escape the id', async () => {
+  test('escape the ID', async () => {
     answer = (_request, response) => json(response, 200, { Id: 'x' });
     await engine().inspectContainer('a/b c');
     expect(requests).toContain('GET /v1.41/containers/a%2Fb%20c/json');
   });
 
-  test('an answer that is not success is an EngineError with its status and message', async () => {
+  test('turn an error response into an EngineError with its status and message', async () => {
     answer = (_request, response) => json(response, 404, { message: 'No such container: x' });
     await expect(engine().inspectContainer('x')).rejects.toEqual(new EngineError('No such container: x', 404));
     answer = (_request, response) => response.writeHead(500).end('plain text');
@@ -86,7 +86,7 @@ describe('requests', () => {
     });
   });
 
-  test('an engine that does not answer is given up after its time', async () => {
+  test('time out if the engine does not respond', async () => {
     answer = () => undefined;
     const docker = engine();
     let error: unknown;
@@ -101,7 +101,7 @@ describe('requests', () => {
     });
   });
 
-  test('a connection that breaks within an answer is an error, at the latest after its time', async () => {
+  test('fail by their timeout if the connection breaks during the response', async () => {
     answer = (_request, response) => {
       response.writeHead(200, { 'Content-Length': '100' }).write('{"half');
       setImmediate(() => response.destroy());
@@ -117,7 +117,7 @@ describe('requests', () => {
     expect(error).toBeInstanceOf(EngineError);
   });
 
-  test('an abort rejects with its reason', async () => {
+  test('reject with the reason of an abort', async () => {
     answer = () => undefined;
     const abort = new AbortController();
     const running = engine().info(abort.signal);
@@ -126,7 +126,7 @@ describe('requests', () => {
   });
 });
 
-test('a command in each of 30 containers at once: all run, and no request formats the open connections', async () => {
+test('concurrent execs in 30 containers all run, and no request formats the open connections', async () => {
   let formatted = 0;
   const count = (): string => {
     formatted++;
@@ -149,7 +149,7 @@ test('a command in each of 30 containers at once: all run, and no request format
   }
 });
 
-test('over TCP: below the path of DOCKER_HOST, without certificates nobody asked for, and without what newer Node warns of', async () => {
+test('TCP requests use the base path of DOCKER_HOST, load no certificates and avoid url.parse', async () => {
   const tcp = createServer((request, response) => {
     requests.push(`${request.headers.host} ${request.url}`);
     json(response, 200, { ApiVersion: '1.41', ID: 'it' });
@@ -196,7 +196,7 @@ describe('events', () => {
   const event =
     '{"Type":"container","Action":"start","Actor":{"ID":"abc","Attributes":{}},"time":1,"timeNano":1000000000000000001}';
 
-  test('are asked for with filters and since, and given in order; a good end resolves', async () => {
+  test('are requested with filters and since, and are delivered in order until the stream ends', async () => {
     answer = (_request, response) => {
       response.writeHead(200).write(event.slice(0, 20));
       setImmediate(() => response.end(`${event.slice(20)}\n${event}\n`));
@@ -212,7 +212,7 @@ describe('events', () => {
     });
   });
 
-  test('a break rejects, an abort rejects with its reason', async () => {
+  test('reject if the connection breaks or the signal aborts', async () => {
     let open: ServerResponse | undefined;
     answer = (_request, response) => {
       response.writeHead(200).write(`${event}\n`);
@@ -232,7 +232,7 @@ describe('events', () => {
   });
 });
 
-test('an engine that confirms the subscription only with its first event: the containers are listed before', async () => {
+test('onOpen is called after a delay if the engine sends its headers only with the first event', async () => {
   let opened = 0;
   const events: EngineEvent[] = [];
   let respond = (): void => undefined;
@@ -251,18 +251,18 @@ test('an engine that confirms the subscription only with its first event: the co
   expect([opened, events.length]).toEqual([2, 1]);
 });
 
-describe('no engine', () => {
-  test('no socket: says what to do', async () => {
+describe('connection errors', () => {
+  test('suggest a fix for a missing socket', async () => {
     await expect(engine(join(dir, 'nothing.sock')).info()).rejects.toMatchObject({
       statusCode: undefined,
       message: expect.stringMatching(/there is no such socket\. Start Docker, or mount .* or set DOCKER_HOST/),
     });
   });
 
-  test('a socket nobody listens on: says that it may be stale', async () => {
+  test('point out that a socket without a listener may be stale', async () => {
     const path = join(dir, 'docker.sock');
     const docker = engine();
-    // A listener that was killed leaves its socket file; closing one in order removes it, so the file is moved first.
+    // A killed listener leaves its socket file. A normal close removes it, so the file is moved first.
     renameSync(path, join(dir, 'stale.sock'));
     server.close();
     await expect(engine(join(dir, 'stale.sock')).info()).rejects.toMatchObject({
@@ -271,7 +271,7 @@ describe('no engine', () => {
     await expect(docker.info()).rejects.toBeInstanceOf(EngineError);
   });
 
-  test('no permission: names the group to run with', () => {
+  test('name the required group if permission is denied', () => {
     const endpoint = engineEndpoint({ DOCKER_HOST: `unix://${dir}/docker.sock` });
     const advice = connectionAdvice(endpoint, 'EACCES', 'connect EACCES');
     expect(advice).toMatch(/^permission denied at unix:.*--group-add \d+ /);
@@ -281,7 +281,7 @@ describe('no engine', () => {
     ['ECONNREFUSED', 'connect ECONNREFUSED', 'See whether DOCKER_HOST is right'],
     ['SELF_SIGNED_CERT_IN_CHAIN', 'self-signed certificate', 'See DOCKER_TLS_VERIFY'],
     ['EPIPE', 'write EPIPE', 'failed: write EPIPE'],
-  ])('over TCP, %s', (code, message, advice) => {
+  ])('explain %s over TCP', (code, message, advice) => {
     expect(connectionAdvice(engineEndpoint({ DOCKER_HOST: 'tcp://h' }), code, message)).toContain(advice);
   });
 });

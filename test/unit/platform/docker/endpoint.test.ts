@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { engineEndpoint, engineUrlDefault } from '../../../../src/platform/docker/endpoint.ts';
 
-describe('where the engine is', () => {
+describe('the engine endpoint', () => {
   test.each([
     [{}, { kind: 'unix', socketPath: '/var/run/docker.sock' }],
     [{ DOCKER_HOST: '' }, { kind: 'unix', socketPath: '/var/run/docker.sock' }],
@@ -31,15 +31,15 @@ describe('where the engine is', () => {
     expect(engineEndpoint(env)).toMatchObject(expected);
   });
 
-  test('tests find none: it would be that of whoever runs them, with containers of theirs', () => {
+  test('tests do not use the default engine, which has the developer’s containers', () => {
     expect(engineEndpoint(process.env)).not.toEqual(engineEndpoint({}));
   });
 
-  test('a URL of the configuration wins over the environment', () => {
+  test('a configured URL overrides the environment', () => {
     expect(engineEndpoint({ DOCKER_HOST: 'tcp://h' }, 'unix:///x')).toMatchObject({ socketPath: '/x' });
   });
 
-  test('TLS takes the files of DOCKER_CERT_PATH, and says which one is missing', () => {
+  test('TLS uses the files in DOCKER_CERT_PATH and names a missing one', () => {
     const dir = mkdtempSync(join(tmpdir(), 'portolan-certs-'));
     try {
       const env = { DOCKER_HOST: 'tcp://h', DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH: dir };
@@ -67,7 +67,7 @@ describe('where the engine is', () => {
       rmSync(dir, { recursive: true });
     });
 
-    /** As `docker context create` writes it. */
+    /** Writes the same files as `docker context create`. */
     function create(name: string, endpoint: object, certificates: readonly string[] = []): void {
       const id = createHash('sha256').update(name).digest('hex');
       const meta = join(dir, 'contexts/meta', id);
@@ -80,7 +80,7 @@ describe('where the engine is', () => {
     const use = (name: string): void =>
       writeFileSync(join(dir, 'config.json'), JSON.stringify({ currentContext: name }));
 
-    test('in force by `docker context use` says where the engine is; DOCKER_HOST and DOCKER_CONTEXT win over it', () => {
+    test('selects the engine, unless DOCKER_HOST or DOCKER_CONTEXT overrides it', () => {
       create('rootless', { Host: 'unix:///run/user/1000/docker.sock', SkipTLSVerify: false });
       create('far', { Host: 'tcp://h:2376' }, ['ca.pem', 'cert.pem', 'key.pem']);
       use('rootless');
@@ -97,7 +97,7 @@ describe('where the engine is', () => {
       expect(engineEndpoint(env, 'unix:///y')).toMatchObject({ socketPath: '/y' });
     });
 
-    test('that cannot be used: refused when this process was given it, else the system’s socket with the reason', () => {
+    test('that is unusable fails if DOCKER_CONTEXT names it, and otherwise falls back to the system socket', () => {
       create('remote', { Host: 'ssh://me@h' });
       expect(() => engineEndpoint({ DOCKER_CONFIG: dir, DOCKER_CONTEXT: 'remote' })).toThrow(
         /^the docker context "remote" \(DOCKER_CONTEXT\) cannot be used: .*ssh:\/\/ is not supported/,
@@ -115,7 +115,7 @@ describe('where the engine is', () => {
     });
   });
 
-  test('what cannot be used is refused with Consul’s text or a hint', () => {
+  test('an unusable address is rejected with Consul’s message or a hint', () => {
     expect(() => engineEndpoint({ DOCKER_HOST: '/var/run/docker.sock' })).toThrow(
       'unable to parse docker host `/var/run/docker.sock`',
     );

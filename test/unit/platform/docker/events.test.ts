@@ -6,9 +6,9 @@ const line = (timeNano: string, name = 'web'): string =>
   `{"status":"start","id":"abc","Type":"container","Action":"start","Actor":{"ID":"abc","Attributes":{"name":${JSON.stringify(name)}}},"scope":"local","time":1795168321,"timeNano":${timeNano}}`;
 
 describe('the event stream', () => {
-  test('gives the same events however the bytes are cut', () => {
+  test('yields the same events regardless of chunk boundaries', () => {
     const nanos = ['1795168321901857300', '1795168321901857301', '1795168321674844123'];
-    // A label with a letter of several bytes may be cut in its middle.
+    // A chunk boundary can split a multi-byte character in a label.
     const all = Buffer.from(nanos.map((nano) => `${line(nano, 'wéb ☃')}\n`).join(''));
     fc.assert(
       fc.property(fc.array(fc.nat(all.length)), (cuts) => {
@@ -25,12 +25,12 @@ describe('the event stream', () => {
     expect(parseEvent(line('1795168321901857301', 'x"timeNano":5'))?.timeNano).toBe('1795168321901857301');
   });
 
-  test('without timeNano the seconds serve', () => {
+  test('falls back to seconds without timeNano', () => {
     const text = '{"Type":"container","Action":"die","Actor":{"ID":"a"},"time":5}';
     expect(parseEvent(text)).toMatchObject({ timeNano: '5000000000', Actor: { Attributes: {} } });
   });
 
-  test('the end of a container has one name and its exit code, in Podman’s words too', () => {
+  test('normalizes Podman’s died event and its exit code', () => {
     const text =
       '{"Type":"container","Action":"died","Actor":{"ID":"a","Attributes":{"containerExitCode":"137","name":"web"}},"time":5}';
     expect(parseEvent(text)).toMatchObject({ Action: 'die', Actor: { Attributes: { exitCode: '137', name: 'web' } } });
@@ -47,7 +47,7 @@ describe('the event stream', () => {
     expect(parseEvent(`\u001e${line('1')}`)?.Action).toBe('start');
   });
 
-  test('a line without end is no event stream', () => {
+  test('rejects a line that exceeds the length limit', () => {
     const lines = new EventLines();
     expect(() => {
       for (let i = 0; i < 6; i++) lines.push(Buffer.alloc(1 << 20, 0x20));

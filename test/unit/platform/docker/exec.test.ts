@@ -1,5 +1,5 @@
-// The order of steps around a command that must be ended, against a scripted engine; whether the ways really end it is
-// proved on a real one in test/engine/docker-check.test.ts.
+// Tests the order of the steps that kill a command, against a scripted engine. test/engine/docker-check.test.ts
+// verifies on a real engine that each method kills the command.
 import { PassThrough } from 'node:stream';
 import * as fc from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
@@ -22,9 +22,9 @@ let clock: VirtualClock;
 let steps: string[];
 let counters: Map<string, number>;
 let exec: DockerExec;
-/** Answers to inspect of the command, the last one stays. */
+/** The successive inspect responses for the command. The last one repeats. */
 let inspects: Inspected[];
-/** The exit code of the killing shell, or the status with which its creation is refused. */
+/** The exit code of the kill script, or the HTTP status with which its exec creation fails. */
 let killer: { exitCode?: number; refused?: number };
 let streams: PassThrough[];
 
@@ -84,8 +84,8 @@ beforeEach(() => {
 
 const options = { argv: ['probe'], timeoutMs: 1000, outputBytesMax: 4096 };
 
-describe('a command at its timeout', () => {
-  test('that the engine has not begun yet is killed only once it has', async () => {
+describe('a timed-out command', () => {
+  test('is killed only after the engine has started it', async () => {
     inspects = [{ ...running, Pid: 0 }, { Running: false, ExitCode: null, Pid: 0 }, running, gone];
     const result = exec.run('web', options);
     await clock.advance(5000);
@@ -100,14 +100,14 @@ describe('a command at its timeout', () => {
     ]);
   });
 
-  test('that still runs after the kill is said not to be gone, and counted', async () => {
+  test('that survives the kill is reported and counted as an orphan', async () => {
     const result = exec.run('web', options);
     await clock.advance(10_000);
     expect(await result).toMatchObject({ exitCode: null, timedOut: true, ended: { gone: false } });
     expect(counters.get('docker.exec.orphan')).toBe(1);
   });
 
-  test('that could not be ended is ended before the next run in that container, and only once', async () => {
+  test('that could not be killed is killed once, before the next run in its container', async () => {
     killer = { refused: 409 };
     const first = exec.run('web', options);
     await clock.advance(10_000);
@@ -126,7 +126,7 @@ describe('a command at its timeout', () => {
   });
 });
 
-test('stdout and stderr are both in the output, however the frames are cut', async () => {
+test('the output contains stdout and stderr, regardless of chunk boundaries', async () => {
   const all = Buffer.concat([frame(1, 'out '), frame(2, 'err '), frame(1, ''), frame(1, 'x'.repeat(300))]);
   await fc.assert(
     fc.asyncProperty(fc.array(fc.nat(all.length), { maxLength: 12 }), async (cuts) => {

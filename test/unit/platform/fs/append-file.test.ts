@@ -1,4 +1,4 @@
-// One suite for the real file and the simulated one.
+// The same tests run against the real and the simulated file.
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -27,7 +27,7 @@ describe.each<[string, () => { readonly file: AppendFile; readonly content: () =
       return { file, content: () => file.text };
     },
   ],
-])('a file that grows, %s', (_, open) => {
+])('an append-only file %s', (_, open) => {
   test('is empty at first', async () => {
     expect(await open().file.read()).toBe('');
   });
@@ -41,7 +41,7 @@ describe.each<[string, () => { readonly file: AppendFile; readonly content: () =
     expect(content()).toBe(`${Array.from({ length: 200 }, (_, i) => `${i}\n`).join('')}end\n`);
   });
 
-  test('holds the new content and what came after it', async () => {
+  test('holds the replacement and the later appends', async () => {
     const { file, content } = open();
     file.append('old\n');
     await file.sync();
@@ -54,7 +54,7 @@ describe.each<[string, () => { readonly file: AppendFile; readonly content: () =
   });
 });
 
-test('a file on a disk may be read by all, and says in the end what went wrong', async () => {
+test('a file on disk is world-readable, and sync reports an earlier write error', async () => {
   const path = freshPath();
   const file = openAppendFile(path);
   file.append('x\n');

@@ -21,7 +21,7 @@ describe('files and folders', () => {
     rmSync(dir, { recursive: true });
   });
 
-  test('a directory gives its files by name, and a warning for the others', () => {
+  test('a directory yields its configuration files in name order, and warnings for other files', () => {
     const { files, warnings } = atOnce(readingConfigFiles([join(dir, 'b.json'), dir]));
     expect(files.map(({ path, format }) => `${path.slice(dir.length + 1)} ${format}`)).toEqual([
       'b.json json',
@@ -34,13 +34,13 @@ describe('files and folders', () => {
     ]);
   });
 
-  test('a format makes every file one of it', () => {
+  test('an explicit format applies to every file', () => {
     expect(atOnce(readingConfigFiles([join(dir, 'c.txt')], 'hcl')).files).toEqual([
       { path: join(dir, 'c.txt'), text: 'x', format: 'hcl' },
     ]);
   });
 
-  test('a path that is not there is an error', () => {
+  test('a missing path is an error', () => {
     expect(() => atOnce(readingConfigFiles(['nope.json']))).toThrow(
       new ConfigError('config: Open failed on nope.json. open nope.json: no such file or directory'),
     );

@@ -11,7 +11,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(root, { recursive: true }));
 
-/** Leaves sockets behind as a process does that is killed. */
+/** Leaves stale sockets, like a killed process. */
 function leaveStaleSockets(...names: string[]): void {
   const script = `for (const name of process.argv.slice(1)) net.createServer().listen(name); process.kill(process.pid, 9)`;
   spawnSync(process.execPath, ['-e', script, ...names], { cwd: root });

@@ -1,4 +1,4 @@
-// The real disk and the simulated one do the same as long as nothing goes wrong; a crash is the simulated one's alone.
+// Tests that the real and the simulated disk behave alike without faults. Only the simulated disk can crash.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -35,7 +35,7 @@ describe.each<[string, () => Disk]>([
   ],
   ['the simulated disk', () => faulty().mount()],
 ])('%s', (_, makeDisk) => {
-  test('writes anywhere, reads up to the end, cuts and grows', async () => {
+  test('writes at any offset, reads up to the end, truncates and extends', async () => {
     const disk = makeDisk();
     const file = await disk.open('file', { create: true });
     await file.write(bytes('hello world'), 0);
@@ -50,7 +50,7 @@ describe.each<[string, () => Disk]>([
     expect(await text(disk, 'file')).toBe('hello\0\0!');
   });
 
-  test('opens what is there without changing it, and says ENOENT for what is not', async () => {
+  test('opens an existing file unchanged, and throws ENOENT for a missing one', async () => {
     const disk = makeDisk();
     const file = await disk.open('file', { create: true, durable: true });
     await file.write(bytes('kept'), 0);
@@ -80,7 +80,7 @@ describe.each<[string, () => Disk]>([
 });
 
 describe('a crash', () => {
-  /** What is left of `write` after a crash, over many seeds. */
+  /** Returns the possible file contents after `write` and a crash, over many seeds. */
   async function outcomes(write: (disk: Disk) => Promise<void>): Promise<Set<string>> {
     const found = new Set<string>();
     for (let seed = 0; seed < 200; seed++) {
@@ -92,7 +92,7 @@ describe('a crash', () => {
     return found;
   }
 
-  test('keeps what was synced, name and content', async () => {
+  test('preserves a synced name and content', async () => {
     const synced = async (disk: Disk): Promise<void> => {
       const file = await disk.open('file', { create: true });
       await file.write(bytes('content'), 0);
@@ -102,14 +102,14 @@ describe('a crash', () => {
     expect(await outcomes(synced)).toEqual(new Set(['content']));
   });
 
-  test('may take the name of a file that was not synced with its directory', async () => {
+  test('can lose a file whose directory was not synced', async () => {
     const found = await outcomes(async (disk) => {
       await (await disk.open('file', { create: true, durable: true })).write(bytes('content'), 0);
     });
     expect(found).toEqual(new Set(['content', 'nothing']));
   });
 
-  test('tears what was not synced by sectors', async () => {
+  test('tears unsynced writes at sector boundaries', async () => {
     const found = await outcomes(async (disk) => {
       const file = await disk.open('file', { create: true });
       await disk.syncDirectory('');
@@ -120,7 +120,7 @@ describe('a crash', () => {
     expect(found.size).toBe(4);
   });
 
-  test('ends the process: what it was doing never finishes', async () => {
+  test('prevents further operations from finishing', async () => {
     const disk = faulty();
     const mounted = disk.mount();
     const file = await mounted.open('file', { create: true });

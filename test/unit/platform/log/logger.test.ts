@@ -39,7 +39,7 @@ function open(options: Partial<LoggerOptions> = {}) {
   };
 }
 
-/** Walks down to the logger of a full name. */
+/** Returns the descendant logger with this full name. */
 const at = (root: Logger, name: string): Logger =>
   name
     .split('.')
@@ -54,7 +54,7 @@ function directory(): string {
   return path;
 }
 
-describe('the text form', () => {
+describe('the text format', () => {
   // Lines of golden/cli/agent-client-lifecycle.txt, agent-bad-service.txt, agent-retry-max.txt and agent-server-sigint.txt.
   const lines: [string, LogLevel, string, string, LogFields?][] = [
     [
@@ -122,13 +122,13 @@ describe('the text form', () => {
     expect(written).toEqual([expected]);
   });
 
-  test('leaves a pair without value away', () => {
+  test('omits a field whose value is undefined', () => {
     const { logger, written } = open();
     logger.info('hello', { address: undefined });
     expect(written).toEqual(['    2026-11-20T10:14:02.104Z [INFO]  agent: hello\n']);
   });
 
-  test('disarms terminal control characters that come from outside', () => {
+  test('escapes terminal control characters', () => {
     const { logger, written } = open();
     logger.info('name \u001b[2J', { label: 'a\u0007b\rc' });
     expect(written).toEqual(['    2026-11-20T10:14:02.104Z [INFO]  agent: name \\x1b[2J: label=a\\x07b\\x0dc\n']);
@@ -158,7 +158,7 @@ describe('the text form', () => {
     expect(written[0]).toContain('x: broken=[Unreadable]');
   });
 
-  test('counts the lines that standard output refuses and reports them when it recovers', () => {
+  test('counts the lines that standard output rejects and reports them when it recovers', () => {
     const lines: string[] = [];
     let isBroken = true;
     const write = (text: string): void => {
@@ -173,7 +173,7 @@ describe('the text form', () => {
     expect(lines).toEqual([expect.stringContaining('three'), expect.stringContaining('dropped_count=2')]);
   });
 
-  test('survives values that cannot be written', () => {
+  test('handles values that JSON cannot represent', () => {
     const circle: Record<string, unknown> = {};
     circle['self'] = circle;
     const text = open();
@@ -185,12 +185,12 @@ describe('the text form', () => {
   });
 });
 
-describe('the JSON form', () => {
+describe('the JSON format', () => {
   const recorded = readFileSync(join(import.meta.dirname, '../../../fixtures/log/agent-dev.jsonl'), 'utf8')
     .trimEnd()
     .split('\n');
 
-  test('equals every line that the real agent wrote', () => {
+  test('matches every recorded line of a Consul agent', () => {
     expect(recorded.length).toBeGreaterThan(40);
     const { logger, written } = open({ json: true });
     for (const line of recorded) {
@@ -205,7 +205,7 @@ describe('the JSON form', () => {
 });
 
 describe('the level', () => {
-  test.each(logLevels)('%s lets pass itself and everything above', (level) => {
+  test.each(logLevels)('%s writes lines of that level and above', (level) => {
     const { logger, written } = open({ level });
     for (const each of logLevels) logger[each](each);
     expect(written.map((line) => line.trim().split(' ').at(-1))).toEqual(logLevels.slice(logLevels.indexOf(level)));
@@ -221,7 +221,7 @@ describe('the level', () => {
     expect(written).toEqual(['    2026-11-20T10:14:02.104Z [DEBUG] agent.http: after\n']);
   });
 
-  test('a call below every level does not look at its fields', () => {
+  test('prevents a disabled call from reading its fields', () => {
     const { logger } = open({ level: 'warn' });
     const fields = Object.defineProperty({}, 'expensive', {
       enumerable: true,
@@ -234,13 +234,13 @@ describe('the level', () => {
 });
 
 describe('colour', () => {
-  test('is on the level word only', () => {
+  test('applies only to the level label', () => {
     const { logger, written } = open({ color: true });
     logger.warn('x');
     expect(written).toEqual(['    2026-11-20T10:14:02.104Z \u001b[33m[WARN] \u001b[0m agent: x\n']);
   });
 
-  test('never reaches the JSON form or a monitor reader', () => {
+  test('is never used in JSON or for a monitor client', () => {
     const { logger, written, subscribe, flush } = open({ color: true, json: true });
     const lines: string[] = [];
     subscribe({ level: 'info', json: false }, (line) => lines.push(line));
@@ -250,8 +250,8 @@ describe('colour', () => {
   });
 });
 
-describe('a monitor reader', () => {
-  test('gets lines below the level of stdout, without margin, in its own form', () => {
+describe('a monitor client', () => {
+  test('gets lines below the level of stdout, without indentation, in its requested format', () => {
     const { logger, written, subscribe, runDeferred } = open({ level: 'error' });
     const text: string[] = [];
     const json: string[] = [];
@@ -276,7 +276,7 @@ describe('a monitor reader', () => {
     ]);
   });
 
-  test('gets nothing after it left, not even what waited', () => {
+  test('gets no lines after it unsubscribes, not even buffered ones', () => {
     const { logger, subscribe, runDeferred } = open();
     const lines: string[] = [];
     const leave = subscribe({ level: 'info', json: false }, (line) => void lines.push(line));
@@ -288,7 +288,7 @@ describe('a monitor reader', () => {
     expect(lines).toEqual([]);
   });
 
-  test('may log while it reads without calling itself', () => {
+  test('can log in its callback without recursion', () => {
     const { logger, subscribe, runDeferred } = open();
     const lines: string[] = [];
     subscribe({ level: 'info', json: false }, (line) => {
@@ -302,7 +302,7 @@ describe('a monitor reader', () => {
     expect(lines).toHaveLength(2);
   });
 
-  test('that is too slow loses lines, and their number is logged when it leaves', () => {
+  test('that is too slow loses lines, and their number is logged when it unsubscribes', () => {
     const { logger, written, subscribe, runDeferred } = open();
     let taken = 0;
     const leave = subscribe({ level: 'info', json: false }, () => ++taken <= 500);
@@ -323,7 +323,7 @@ describe('the log file', () => {
       .sort()
       .map((name) => readFileSync(join(path, name), 'utf8'));
 
-  test('is named after base and nanosecond, mode 0640, and has the same lines as stdout', () => {
+  test('has a nanosecond timestamp in its name, mode 0640 and the same lines as stdout', () => {
     const path = directory();
     const { logger, written } = open({ color: true, file: { path: join(path, 'agent.txt') } });
     logger.info('x');
@@ -344,14 +344,14 @@ describe('the log file', () => {
     expect(logFileParts(path)).toEqual(parts);
   });
 
-  test('is replaced by a new one after rotateBytes', () => {
+  test('is rotated after rotateBytes', () => {
     const path = directory();
     const { logger } = open({ file: { path: `${path}/`, rotateBytes: 60 } });
     for (const message of ['one', 'two', 'three']) logger.info(message);
     expect(read(path).map((text) => text.trim().split('\n').length)).toEqual([2, 1]);
   });
 
-  test('is replaced by a new one after 24 hours', () => {
+  test('is rotated after 24 hours', () => {
     const path = directory();
     const { logger } = open({ file: { path: `${path}/` } });
     logger.info('one');
@@ -367,7 +367,7 @@ describe('the log file', () => {
     [0, 4],
     [2, 3],
     [-1, 1],
-  ])('with filesMax %i leaves %i files after four', (filesMax, left) => {
+  ])('with filesMax %i leaves %i of four files', (filesMax, left) => {
     const path = directory();
     const { logger } = open({ file: { path: `${path}/`, rotateBytes: 1, filesMax } });
     for (const message of ['one', 'two', 'three', 'four']) logger.info(message);
@@ -376,7 +376,7 @@ describe('the log file', () => {
     expect(files.at(-1)).toContain('four');
   });
 
-  test('rotation touches no file of another name', () => {
+  test('is rotated without deleting files that have another base name', () => {
     const path = directory();
     const first = open({ file: { path: join(path, 'other-1'), filesMax: -1 } });
     first.logger.info('x');
@@ -386,14 +386,14 @@ describe('the log file', () => {
     expect(readdirSync(path).filter((name) => name.startsWith('other-1-'))).toHaveLength(1);
   });
 
-  test('in a directory that does not exist is an error that says what to do', () => {
+  test('fails with a suggested fix if its directory does not exist', () => {
     const path = join(directory(), 'missing');
     expect(() => open({ file: { path: `${path}/` } })).toThrow(
       new RegExp(`log_file: cannot open .*ENOENT.*Create the directory ${path}`),
     );
   });
 
-  test('is not written to after close, stdout is', () => {
+  test('gets no lines after close, but stdout does', () => {
     const path = directory();
     const { logger, close, written } = open({ file: { path: `${path}/` } });
     close();

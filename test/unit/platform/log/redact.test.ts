@@ -5,7 +5,7 @@ import { createLogger } from '../../../../src/platform/log/logger.ts';
 import { withoutSecrets } from '../../../../src/platform/log/redact.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
-/** A logger whose lines are kept, in both forms and as a reader of the monitor gets them. */
+/** Creates loggers that record their lines in both formats, on stdout and for a monitor client. */
 function open(secrets: readonly string[] = []) {
   const lines: string[] = [];
   const loggers = [true, false].map((json) => {
@@ -30,7 +30,7 @@ function open(secrets: readonly string[] = []) {
   return { write };
 }
 
-describe('a log line never has', () => {
+describe('a log line never contains', () => {
   test.each([
     ['a token in a URL', 'PUT /v1/kv/a?token=s3cret&raw', undefined],
     ['a token in a URL whatever its case', 'x', { url: '/v1/agent/monitor?Token=s3cret' }],
@@ -41,9 +41,9 @@ describe('a log line never has', () => {
     ['the key of a join string in a path', 'x', { url: '/v1/agent/join/provider=aws%20secret_access_key%3Ds3cret' }],
     ['a token in the path of the legacy ACL API', 'x', { url: '/v1/acl/info/s3cret' }],
     ['a token on a command line', 'x', { script: 'consul kv get --token=s3cret -http-addr=x a' }],
-    ['a token behind its flag', 'x', { script: 'consul kv get -token s3cret-0001 a' }],
+    ['a token after its flag', 'x', { script: 'consul kv get -token s3cret-0001 a' }],
     ['a header', 'x', { script: "curl -H 'X-Consul-Token: s3cret' http://127.0.0.1" }],
-    ['an authorization', 'x', { error: new Error('refused (Authorization: Bearer s3cret)') }],
+    ['an Authorization header', 'x', { error: new Error('refused (Authorization: Bearer s3cret)') }],
     ['a token in a record', 'x', { request: { Name: 'a', Token: 's3cret' } }],
     ['a token in a quoted body', 'cannot read {"SecretID": "s3cret"}', undefined],
   ])('%s', (_, message, fields) => {
@@ -52,7 +52,7 @@ describe('a log line never has', () => {
     expect(line).toContain('<hidden>');
   });
 
-  test('a secret of the agent, wherever it stands', () => {
+  test('a secret of the agent in any position', () => {
     const secret = 'c2VjcmV0"\\ko=';
     expect(open([secret]).write(`peer said ${secret}`, { a: { b: [secret] } })).not.toContain('ko=');
   });
@@ -62,7 +62,7 @@ test.each([
   ["Updated agent's ACL token", { token: 'default' }],
   ['set -token or CONSUL_HTTP_TOKEN to use another token', { method: 'GET', url: '/v1/acl/token/self' }],
   ['cannot reach http://127.0.0.1:8500/a@b', undefined],
-])('%s is written as it is', (message, fields) => {
+])('%s is not redacted', (message, fields) => {
   expect(open(['short']).write(message, fields)).not.toContain('hidden');
 });
 
@@ -82,7 +82,7 @@ test.each(['token', 'a', '-', ' -token', ' ', '\\', '"secret', 'secret', '://a:'
   },
 );
 
-test('whatever is hidden, the line stays readable', () => {
+test('redaction never loses or corrupts a line', () => {
   const word = constantFrom(
     'token=',
     'secret_key="',

@@ -1,4 +1,4 @@
-// A proxy as companies have them, and a server that only the proxy can find.
+// Uses a CONNECT proxy and a server whose name only the proxy can resolve.
 import { createServer as createProxy, type Server } from 'node:http';
 import { createServer } from 'node:https';
 import { type AddressInfo, connect } from 'node:net';
@@ -32,7 +32,7 @@ afterAll(() => {
   for (const each of [server, proxy]) each.close();
 });
 
-test('a server outside is asked through the proxy, and must prove its own name', async () => {
+test('an external HTTPS request uses the proxy and verifies the server’s certificate', async () => {
   const ask = (ca: string) =>
     requestOverHttp({ method: 'GET', url: `https://${name}/`, headers: {}, ca, signal: AbortSignal.timeout(5_000) });
   expect(await ask(authority.cert)).toMatchObject({ status: 200, body: 'instances' });
@@ -49,11 +49,11 @@ test.each([
   'https://127.0.0.1:8501/',
   'https://[::1]/',
   'http://neighbour:8200/',
-])('%s is asked straight', async (url) => {
+])('%s bypasses the proxy', async (url) => {
   expect(await wayTo(url)).toBe(false);
 });
 
-test('so is what NO_PROXY names', async () => {
+test('hosts in NO_PROXY bypass the proxy', async () => {
   vi.stubEnv('NO_PROXY', `.example`);
   expect(await wayTo(`https://${name}/`)).toBe(false);
   vi.stubEnv('NO_PROXY', '');

@@ -23,7 +23,7 @@ afterEach(async () => {
   for (const listener of listeners.splice(0)) await listener.close();
 });
 
-/** Both ends of a TCP connection, each with TLS begun on it. */
+/** Opens a TCP connection and runs the TLS handshake on both ends. */
 async function meet(options: {
   readonly client?: TlsIdentity;
   readonly clientCertificate?: 'required' | 'ignored';
@@ -58,20 +58,20 @@ function fulfilled(result: PromiseSettledResult<TlsStream>): TlsStream {
   return result.value;
 }
 
-test('carries bytes both ways, each half ending on its own', async () => {
+test('data flows in both directions, and each direction closes independently', async () => {
   const sides = await meet({ serverName: 'server.dc1.consul' }).catch(() => undefined);
-  // The helper's certificates have a name for humans only: the name is not verified by them.
+  // The test certificates have only a common name, so name verification can fail.
   const { client, server } = sides?.client.status === 'fulfilled' ? sides : await meet({});
   const [a, b] = [fulfilled(client), fulfilled(server)];
   const [seenA, seenB] = [record(a), record(b)];
   const large = Buffer.alloc(3_000_000, 'x');
   a.write(large);
   a.end();
-  await waitUntil('the end of one half', () => seenB.ended);
+  await waitUntil('the end of the first direction', () => seenB.ended);
   expect(seenB.bytes.equals(large)).toBe(true);
   b.write(Buffer.from('answer'));
   b.end();
-  await waitUntil('the end of the other', () => seenA.ended && seenA.closed !== undefined);
+  await waitUntil('the end of the second direction', () => seenA.ended && seenA.closed !== undefined);
   expect(seenA.bytes.toString()).toBe('answer');
   expect(a.remote).toEqual(b.local);
 });
@@ -88,11 +88,11 @@ test('back-pressure reaches the writer through TLS', async () => {
   while (a.write(piece) && written < 64) written++;
   expect(written).toBeLessThan(64);
   b.resume();
-  await waitUntil('room again', () => seenA.drained > 0);
+  await waitUntil('the drain event', () => seenA.drained > 0);
   expect(seenB.bytes.length).toBeGreaterThan(0);
 });
 
-test('nothing is lost that came before somebody read, though both halves have ended', async () => {
+test('unread data is not lost when both directions have ended', async () => {
   for (const size of [10_000, 3_000_000]) {
     const { client, server } = await meet({});
     const [a, b] = [fulfilled(client), fulfilled(server)];
@@ -101,16 +101,16 @@ test('nothing is lost that came before somebody read, though both halves have en
     const large = Buffer.alloc(size, 'x');
     b.write(large);
     b.end();
-    await waitUntil('the end of one half', () => seenB.ended);
-    // What the network did not take yet waits for the reader.
-    await waitUntil('the other side to be done', () => size > 10_000 || seenB.closed !== undefined);
+    await waitUntil('the end of the first direction', () => seenB.ended);
+    // A large write cannot finish until the reader starts.
+    await waitUntil('the writer to close', () => size > 10_000 || seenB.closed !== undefined);
     const seenA = record(a);
     await waitUntil('the close', () => seenA.closed !== undefined);
     expect(seenA.bytes.length).toBe(size);
   }
 });
 
-test('a half that ends below TLS is the end for the peer, whose answer comes whole', async () => {
+test('a half-close of the underlying connection ends the peer’s input, and its response still arrives', async () => {
   const { client, server } = await meet({ endsInside: false });
   const [a, b] = [fulfilled(client), fulfilled(server)];
   const [seenA, seenB] = [record(a), record(b)];
@@ -118,15 +118,15 @@ test('a half that ends below TLS is the end for the peer, whose answer comes who
   a.write(large);
   a.end();
   a.write(Buffer.from('too late'));
-  await waitUntil('the end of one half', () => seenB.ended);
+  await waitUntil('the end of the first direction', () => seenB.ended);
   expect(seenB.bytes.equals(large)).toBe(true);
   b.write(large);
   b.end();
-  await waitUntil('both to be closed', () => seenA.closed !== undefined && seenB.closed !== undefined);
+  await waitUntil('both ends to close', () => seenA.closed !== undefined && seenB.closed !== undefined);
   expect(seenA.bytes.equals(large)).toBe(true);
 });
 
-test('a client certificate is asked for where it is required', async () => {
+test('a required client certificate is verified', async () => {
   const none = await meet({ clientCertificate: 'required' });
   expect(none.server.status).toBe('rejected');
   const wrong = await meet({ clientCertificate: 'required', client: await identity('client', stranger) });
@@ -135,25 +135,25 @@ test('a client certificate is asked for where it is required', async () => {
   expect([right.client.status, right.server.status]).toEqual(['fulfilled', 'fulfilled']);
 });
 
-test('a server of another authority is refused, unless nothing is verified', async () => {
+test('a server from another CA is rejected unless verification is disabled', async () => {
   const client = { ...(await identity('client')), ca: stranger.cert };
   expect((await meet({ client })).client.status).toBe('rejected');
   expect((await meet({ client, verify: false })).client.status).toBe('fulfilled');
 });
 
-test('a server of another name is refused when the name counts', async () => {
+test('a server with another name is rejected if the name is verified', async () => {
   const { client } = await meet({ serverName: 'server.dc2.consul' });
   expect(client.status).toBe('rejected');
 });
 
-test('both sides learn what ALPN chose', async () => {
+test('both ends report the negotiated ALPN protocol', async () => {
   const { client, server } = await meet({ alpn: { client: ['x', 'consul/raft'], server: ['consul/raft', 'y'] } });
   expect([fulfilled(client).alpn, fulfilled(server).alpn]).toEqual(['consul/raft', 'consul/raft']);
   const without = await meet({});
   expect(fulfilled(without.client).alpn).toBeNull();
 });
 
-test('a handshake that does not come ends in time', async () => {
+test('a stalled handshake times out', async () => {
   let accepted!: (stream: Stream) => void;
   const incoming = new Promise<Stream>((resolve) => (accepted = resolve));
   const listener = await network.listen({ address: '127.0.0.1', port: 0 }, accepted);
@@ -166,7 +166,7 @@ test('a handshake that does not come ends in time', async () => {
   );
 });
 
-test('garbage in place of a handshake is refused and harms no other', async () => {
+test('an invalid handshake is rejected and does not affect the next one', async () => {
   const tls = createTlsServer({ identity: () => server });
   const connections: Stream[] = [];
   const listener = await network.listen({ address: '127.0.0.1', port: 0 }, (stream) => connections.push(stream));

@@ -8,7 +8,7 @@ import { partOf } from '../../../helpers/part.ts';
 let folder: string;
 
 beforeEach(() => {
-  // Compiled code would be kept later, in a folder that is gone.
+  // The code cache would otherwise be saved later, into a directory that has been removed.
   vi.useFakeTimers();
   vi.spyOn(process, 'once').mockReturnValue(process);
   folder = mkdtempSync(join(tmpdir(), 'portolan-parts-'));
@@ -20,7 +20,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-test('a part that is first needed after an upgrade has removed its file', () => {
+test('a chunk can be loaded after an upgrade has removed its file', () => {
   writeFileSync(join(folder, 'first-A.cjs'), partOf('exports.ask=()=>portolanLoadPart("later-A.cjs");'));
   writeFileSync(join(folder, 'later-A.cjs'), partOf('exports.answer=42;'));
   writeFileSync(join(folder, 'process-A.cjs'), partOf('exports.load=()=>portolanLoadPart("first-A.cjs");'));
@@ -31,7 +31,7 @@ test('a part that is first needed after an upgrade has removed its file', () => 
   expect(first.ask()).toEqual({ answer: 42 });
 });
 
-test('a part that cannot be read is missing each time, and there when it is', () => {
+test('a missing chunk fails on each attempt and loads once it exists', () => {
   expect(() => loadPart(folder, 'missing-A.cjs')).toThrow('ENOENT');
   expect(() => loadPart(folder, 'missing-A.cjs')).toThrow('ENOENT');
   writeFileSync(join(folder, 'missing-A.cjs'), partOf('exports.answer=43;'));

@@ -1,4 +1,4 @@
-// V8 runs compiled code as it is given: only what is whole, of this source and nobody else's may come back.
+// V8 does not validate cached code, so the cache may return only intact, trusted files that match the source.
 import {
   chmodSync,
   chownSync,
@@ -34,7 +34,7 @@ afterEach(() => rmSync(program, { recursive: true, force: true }));
 const files = (): readonly string[] => readdirSync(join(program, 'cache')).map((name) => join(program, 'cache', name));
 
 describe('compiled code', () => {
-  test('comes back as it was, and V8 takes it', () => {
+  test('is returned unchanged and accepted by V8', () => {
     expect(cache.read('agent-AA.cjs', source)).toBeUndefined();
     cache.write('agent-AA.cjs', source, code);
     const cachedData = cache.read('agent-AA.cjs', source);
@@ -44,7 +44,7 @@ describe('compiled code', () => {
   test.each([
     ['small', ''],
     ['large', ' '.repeat(200_000)],
-  ])('of a %s source is of no use for another, another part or when a bit is wrong', (_size, rest) => {
+  ])('of a %s source is rejected for another source or chunk, or if it is corrupt', (_size, rest) => {
     const source = Buffer.from(`(function answer() { return 42; })${rest}`);
     const made = code();
     cache.write('agent-AA.cjs', source, () => made);
@@ -64,7 +64,7 @@ describe('compiled code', () => {
     }
   });
 
-  test('is not taken where others could have written it', () => {
+  test('is rejected if other users could have written it', () => {
     cache.write('agent-AA.cjs', source, code);
     const [file] = files();
     chmodSync(file!, 0o664);
@@ -73,18 +73,24 @@ describe('compiled code', () => {
     expect(cache.read('agent-AA.cjs', source)).toBeDefined();
   });
 
-  test.runIf(isRoot)('is not taken from another user, and the own folder is used beside a program of somebody', () => {
-    cache.write('agent-AA.cjs', source, code);
-    chownSync(files()[0]!, somebody, somebody);
-    expect(cache.read('agent-AA.cjs', source)).toBeUndefined();
-    chownSync(program, somebody, somebody);
-    expect(foldersOf(program, { HOME: program })).toMatchObject([{ isOurs: false, owner: somebody }]);
-    const home = join(program, 'home');
-    mkdirSync(home);
-    expect(foldersOf(program, { HOME: home })[1]).toMatchObject({ isOurs: true, path: join(home, '.cache/portolan') });
-  });
+  test.runIf(isRoot)(
+    'is rejected if another user owns it, and the home cache is used for another user’s program',
+    () => {
+      cache.write('agent-AA.cjs', source, code);
+      chownSync(files()[0]!, somebody, somebody);
+      expect(cache.read('agent-AA.cjs', source)).toBeUndefined();
+      chownSync(program, somebody, somebody);
+      expect(foldersOf(program, { HOME: program })).toMatchObject([{ isOurs: false, owner: somebody }]);
+      const home = join(program, 'home');
+      mkdirSync(home);
+      expect(foldersOf(program, { HOME: home })[1]).toMatchObject({
+        isOurs: true,
+        path: join(home, '.cache/portolan'),
+      });
+    },
+  );
 
-  test('of a former build goes when the next is kept, and nothing half written stays', () => {
+  test('of a previous build is removed on the next write, and no partial file remains', () => {
     cache.write('agent-AA.cjs', source, code);
     cache.write('table-AA.cjs', source, code);
     cache.write('agent-BB.cjs', source, code);
@@ -94,14 +100,14 @@ describe('compiled code', () => {
     expect(files().map((file) => /(\w+-\w+)\.cjs/.exec(file)![1])).toEqual(['agent-BB', 'table-AA']);
   });
 
-  test('is not kept, without a word, where no folder can be made', () => {
+  test('is silently not saved if the directory cannot be created', () => {
     writeFileSync(join(program, 'cache'), 'a file');
     cache.write('agent-AA.cjs', source, code);
     expect(cache.read('agent-AA.cjs', source)).toBeUndefined();
   });
 });
 
-test('a part runs once, knows where it is, loads others, and is kept when the start is over', () => {
+test('a chunk runs once, has its file name, loads other chunks and is cached after start-up', () => {
   writeFileSync(
     join(program, 'one-1.cjs'),
     partOf('exports.two = portolanLoadPart("two-2.cjs"); exports.file = __filename;'),

@@ -32,14 +32,14 @@ test('the heap stays small until there is load', () => {
   expect(observe(policy, busyShare, busyLooks)).toBe('fast');
 });
 
-test('it becomes small again only after a while of calm', () => {
+test('the heap becomes small again only after a sustained idle period', () => {
   const policy = new HeapPolicy();
   observe(policy, 1, busyLooks);
   expect(observe(policy, calm, calmLooks - 1)).toBe('fast');
   expect(observe(policy, calm, 1)).toBe('small');
 });
 
-test('what is neither load nor calm changes nothing, and calm counts anew after it', () => {
+test('moderate load keeps the mode and resets the idle count', () => {
   const policy = new HeapPolicy();
   observe(policy, 1, busyLooks);
   expect(observe(policy, between, 100)).toBe('fast');
@@ -49,7 +49,7 @@ test('what is neither load nor calm changes nothing, and calm counts anew after 
   expect(observe(policy, calm, 1)).toBe('small');
 });
 
-test('a heap that holds much is never thrifty: each collection of everything would be long', () => {
+test('a large heap never uses low-memory mode, because each major GC would be long', () => {
   const policy = new HeapPolicy();
   observe(policy, calm, 100);
   expect(policy.modeWith(thriftyBytesMax)).toBe('small');
@@ -57,7 +57,7 @@ test('a heap that holds much is never thrifty: each collection of everything wou
   expect(policy.modeWith(thriftyBytesMax)).toBe('small');
 });
 
-test('the young generation grows with what the heap holds', () => {
+test('the young generation grows with the used heap', () => {
   const mb = 1024 * 1024;
   const growsTo = (heldMb: number): number => {
     let youngMb = 1;
@@ -67,14 +67,14 @@ test('the young generation grows with what the heap holds', () => {
   expect([1, 20, 100, 300, 2_000].map(growsTo)).toEqual([16, 16, 16, 32, 32]);
 });
 
-test('buffers count as part of a fast heap, where V8 knows how', () => {
+test('buffers count towards the heap limit in fast mode, if V8 supports it', () => {
   const counted = '--external-memory-accounted-in-global-limit';
   expect(flagsOf('fast', 24)).toContain(counted);
   expect(flagsOf('small', 24)).not.toContain(counted);
   expect(flagsOf('fast', 20)).not.toContain(counted);
 });
 
-test('thrift ends at once when everything is collected again and again', () => {
+test('repeated major GCs end low-memory mode at once', () => {
   const policy = new HeapPolicy();
   observe(policy, calm, 100);
   policy.collected(0);
@@ -99,7 +99,7 @@ test.each([
 /** On other versions the agent sets no flags, so what V8 does with them does not matter. */
 const isTuned = isGcTuningEnabled(process.versions.node, {});
 
-test.runIf(isTuned)('V8 leaves the young generation as it is when it is told so while it runs', () => {
+test.runIf(isTuned)('V8 stops growing the young generation when the flag is set at run time', () => {
   const sizeAfter = (factor: number): number => {
     const work = `
       const v8 = require('node:v8');
@@ -111,7 +111,7 @@ test.runIf(isTuned)('V8 leaves the young generation as it is when it is told so 
   expect(sizeAfter(1)).toBeLessThan(sizeAfter(2) / 2);
 });
 
-describe('while V8 runs', () => {
+describe('at run time', () => {
   let given: MockInstance<typeof v8.setFlagsFromString>;
   let collected: () => void;
 
@@ -136,7 +136,7 @@ describe('while V8 runs', () => {
     vi.useRealTimers();
   });
 
-  test.runIf(isTuned)('it knows each flag that it is given, and cleans up once', () => {
+  test.runIf(isTuned)('V8 accepts every flag, and the memory reducer is limited to one run', () => {
     const flags = given.mock.calls.map(([flag]) => flag);
     expect(flags).toContainEqual(expect.stringMatching(/^--(no-)?optimize-for-size$/));
     expect(flags).toContainEqual(expect.stringMatching(/^--memory-reducer-(single-gc|gc-count=1)$/));
@@ -146,7 +146,7 @@ describe('while V8 runs', () => {
     });
   });
 
-  test('for short pauses it is never thrifty', () => {
+  test('the goal of short pauses never enables low-memory mode', () => {
     vi.clearAllTimers();
     given.mockClear();
     followLoad('short pauses');
@@ -155,7 +155,7 @@ describe('while V8 runs', () => {
     expect(flags.filter((flag) => flag.endsWith('optimize-for-size'))).toEqual(['--no-optimize-for-size']);
   });
 
-  test('a fast heap that grows is not given less room on the way', () => {
+  test('the growth percentage stays constant while a fast heap grows', () => {
     vi.clearAllTimers();
     given.mockClear();
     const statistics = v8.getHeapStatistics();
@@ -169,7 +169,7 @@ describe('while V8 runs', () => {
     expect(flags.filter((flag) => flag.startsWith('--heap-growing-percent'))).toEqual(['--heap-growing-percent=100']);
   });
 
-  test('each collection decides anew, not only each look', () => {
+  test('the mode is evaluated on each collection, not only on each sample', () => {
     const statistics = v8.getHeapStatistics();
     const holding = vi.spyOn(v8, 'getHeapStatistics');
     const after = (heldBytes: number): string | undefined => {

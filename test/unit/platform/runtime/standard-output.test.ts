@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { StandardOutput } from '../../../../src/platform/runtime/standard-output.ts';
 
 let folder: string;
-/** What went by Node's stream. */
+/** The data that was written through the Node.js stream. */
 let streamed: string[];
 
 const openStream = (): NodeJS.WriteStream => {
@@ -26,7 +26,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-test('short texts need no stream; what follows them goes by it, in order', async () => {
+test('short output bypasses the stream, and further output uses it in order', async () => {
   const path = join(folder, 'out');
   const descriptor = openSync(path, 'w');
   const output = new StandardOutput(descriptor, openStream);
@@ -42,12 +42,12 @@ test('short texts need no stream; what follows them goes by it, in order', async
   expect(streamed).toEqual([long, 'last']);
 });
 
-test('a reader that is behind holds nobody up: the stream takes the rest', async () => {
+test('a full pipe does not block, because the stream takes the rest', async () => {
   const path = join(folder, 'pipe');
   execFileSync('mkfifo', [path]);
   const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   const full = openSync(path, constants.O_WRONLY | constants.O_NONBLOCK);
-  // Until it takes no more.
+  // Fills the pipe.
   const filler = new StandardOutput(full, openStream);
   while (streamed.length === 0) new StandardOutput(full, openStream).write('x'.repeat(4_096));
   streamed = [];
@@ -59,7 +59,7 @@ test('a reader that is behind holds nobody up: the stream takes the rest', async
   closeSync(reader);
 });
 
-test('a reader that has gone is for the stream to tell of', () => {
+test('a closed pipe is left for the stream to report', () => {
   const path = join(folder, 'pipe');
   execFileSync('mkfifo', [path]);
   const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
@@ -73,7 +73,7 @@ test('a reader that has gone is for the stream to tell of', () => {
 test.each([
   { device: '/dev/null', expected: [] },
   { device: '/dev/zero', expected: ['short'] },
-])('of all devices only /dev/null is known to be no terminal: $device', ({ device, expected }) => {
+])('/dev/null is the only device that bypasses the stream: $device', ({ device, expected }) => {
   const descriptor = openSync(device, 'w');
   new StandardOutput(descriptor, openStream).write('short');
   closeSync(descriptor);
