@@ -189,3 +189,20 @@ export function localStateOptions(config: Config): LocalStateOptions {
 export function copiesPrimary(config: Config): boolean {
   return config.server.enabled && config.primaryDatacenter !== config.datacenter;
 }
+
+/** Returns the configured tagged addresses, overridden by `lan`, `wan` and their IPv4 and IPv6 variants. */
+export function taggedAddresses(config: Config, address: string): Readonly<Record<string, string>> {
+  const { tagged, advertiseIpv4, advertiseIpv6, advertiseWan, advertiseWanIpv4 } = config.addresses;
+  const wan = advertiseWan ?? address;
+  const family = (ip: string): string => (ip.includes(':') ? 'ipv6' : 'ipv4');
+  return {
+    ...tagged,
+    lan: address,
+    [`lan_${family(address)}`]: address,
+    wan,
+    [`wan_${family(wan)}`]: wan,
+    ...(advertiseIpv4 === null ? {} : { lan_ipv4: advertiseIpv4 }),
+    ...(advertiseIpv6 === null ? {} : { lan_ipv6: advertiseIpv6 }),
+    ...(advertiseWanIpv4 === null ? {} : { wan_ipv4: advertiseWanIpv4 }),
+  };
+}

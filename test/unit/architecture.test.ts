@@ -144,7 +144,7 @@ describe('the import graph', () => {
       ({ file, to }) =>
         beside.has(folderOf(to)) &&
         folderOf(to) !== folderOf(file) &&
-        file !== compose &&
+        !(file === compose || file.startsWith('agent/assembly/')) &&
         !['cli', 'main.ts'].includes(folderOf(file)),
     );
     expect(wrong.map(({ file, to }) => `${file} → ${to}`)).toEqual([]);

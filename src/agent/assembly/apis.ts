@@ -1,0 +1,96 @@
+/** Creates the HTTP and DNS servers, and the configured watches, which are clients of the HTTP API. */
+import { debuggingConfig } from '../../config/index.ts';
+import { createDnsServer } from '../../dns/index.ts';
+import { createHttpServer } from '../../http/index.ts';
+import { portolanRevision } from '../../lib/index.ts';
+import { SystemProcessRunner } from '../../platform/process-runner.ts';
+import { uiDirectory } from '../../platform/ui-directory.ts';
+import { Agent, type AgentHooks } from '../agent.ts';
+import { dnsOptions, httpListeners, httpOptions, inForce, taggedAddresses } from '../component-options.ts';
+import type { Parts } from '../lifecycle.ts';
+import { agentAcl } from '../security/acl.ts';
+import { watchEndpoint, Watches } from '../watches.ts';
+import type { ClusterComponents } from './cluster.ts';
+import type { AgentContext } from './context.ts';
+import type { LocalComponents } from './local.ts';
+
+export function assembleApis(
+  context: AgentContext,
+  { nodeMeta, validity, tokens, side, membership, cache }: ClusterComponents,
+  { timeline, state, events, registry, registrators }: LocalComponents,
+  actions: Pick<AgentHooks, 'reload' | 'leave'>,
+): Pick<Parts, 'http' | 'dns' | 'watches'> {
+  const { config, settings, clock, random, log, logger, telemetry, metrics, nodeId, addresses, shell } = context;
+  const agent = new Agent(
+    {
+      nodeName: config.nodeName,
+      nodeId,
+      datacenter: config.datacenter,
+      isServer: config.server.enabled,
+      revision: portolanRevision,
+      grpcEnabled: config.ports.grpc > 0,
+    },
+    { state, registry, events, membership, clock },
+    {
+      acl: agentAcl({
+        enabled: config.acl.enabled,
+        defaultAllows: config.acl.defaultPolicy !== 'deny',
+        nodeName: config.nodeName,
+        tokens,
+        server: side,
+      }),
+      registrator: {
+        settings: config.registrator,
+        hostAddress: () => addresses.hostAddress.current,
+        engines: registrators,
+      },
+      timeline,
+      debuggingConfig: () =>
+        debuggingConfig(inForce(config, settings.config), {
+          nodeId,
+          advertise: addresses.nodeAddress,
+          advertiseWan: config.addresses.advertiseWan ?? addresses.nodeAddress,
+          tagged: taggedAddresses(config, addresses.nodeAddress),
+        }),
+      nodeMeta: () => nodeMeta.current,
+      clusterStats: () => side.stats(),
+      metrics: telemetry.system.snapshot,
+      onMetrics: telemetry.system.onInterval,
+      prometheusMetrics: telemetry.system.prometheus,
+      subscribeLog: log.subscribe,
+      reload: actions.reload,
+      leave: actions.leave,
+    },
+  );
+  const http = createHttpServer({
+    caller: side.caller,
+    snapshots: side.snapshots,
+    cache,
+    agent,
+    options: httpOptions(config, uiDirectory),
+    validity,
+    clock,
+    random,
+    logger: logger.named('http'),
+    metrics,
+  });
+  const dns = createDnsServer({
+    caller: side.caller,
+    cachedCaller: cache.asCaller(() => settings.config.dns.cacheMaxAgeMs),
+    token: () => tokens.dns,
+    options: dnsOptions(config),
+    validity,
+    clock,
+    random,
+    logger: logger.named('dns'),
+    metrics,
+  });
+  const watches = new Watches({
+    clock,
+    logger: logger.named('watch'),
+    processRunner: new SystemProcessRunner({ clock }),
+    endpoint: () => watchEndpoint(httpListeners(config)),
+    shell,
+  });
+  return { http, dns, watches };
+}

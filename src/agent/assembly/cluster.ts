@@ -1,0 +1,268 @@
+/** Creates the components that connect the agent to its cluster: tokens, TLS, the server or client role, and gossip. */
+import { join } from 'node:path';
+import { resolveJoinAddresses } from '../../environment/index.ts';
+import { compatibleVersion, Validity } from '../../lib/index.ts';
+import { unmeasuredCoordinate } from '../../model/index.ts';
+import { requestOverHttp } from '../../platform/environment-probes.ts';
+import { openAppendFile } from '../../platform/fs/append-file.ts';
+import { nodeDisk } from '../../platform/fs/disk.ts';
+import { resolveHost } from '../../platform/net/resolve-host.ts';
+import { TcpNetwork } from '../../platform/net/tcp-network.ts';
+import { createTlsClient, createTlsServer, type TlsSettings } from '../../platform/net/tls-streams.ts';
+import { UdpNetwork } from '../../platform/net/udp-network.ts';
+import { AgentCache } from '../agent-cache.ts';
+import { openClientSide } from '../cluster/client-role.ts';
+import { CoordinateReports } from '../cluster/coordinate-reports.ts';
+import { Membership, type MembershipHooks } from '../cluster/membership.ts';
+import { rpcTlsLimits } from '../cluster/outgoing-rpc.ts';
+import { RetryJoin } from '../cluster/retry-join.ts';
+import type { ClusterSide } from '../cluster/role.ts';
+import { openServerSide } from '../cluster/server-role.ts';
+import { NodeMeta } from '../node-meta.ts';
+import { tokensOf } from '../security/acl.ts';
+import { AutoEncrypt, serverHosts, signByServers } from '../security/auto-encrypt.ts';
+import { AgentTokens } from '../security/tokens.ts';
+import { registersPorts } from '../startup/addresses.ts';
+import { PoolReach } from '../startup/reachability-warning.ts';
+import type { AgentContext } from './context.ts';
+
+/** The callbacks into the local components, which are created later. None is called before the agent starts. */
+interface ClusterHooks {
+  readonly onNodeMetaChange: () => void;
+  readonly onServersChange: () => void;
+  readonly onUserEvent: MembershipHooks['onUserEvent'];
+}
+
+export interface ClusterComponents {
+  readonly poolReach: PoolReach;
+  readonly nodeMeta: NodeMeta;
+  readonly validity: Validity;
+  readonly tokens: AgentTokens;
+  readonly side: ClusterSide;
+  readonly membership: Membership;
+  readonly cache: AgentCache;
+  readonly coordinateReports: CoordinateReports;
+  readonly joins: readonly RetryJoin[];
+}
+
+type Discover = (entry: string) => Promise<readonly string[]>;
+
+export async function assembleCluster(context: AgentContext, hooks: ClusterHooks): Promise<ClusterComponents> {
+  const { config, settings, clock, random, log, logger, metrics, files, nodeId, probes, addresses } = context;
+  const { nodeAddress } = addresses;
+  const poolReach = new PoolReach(addresses, registersPorts(config), logger);
+
+  const nodeMeta = new NodeMeta({
+    given: () => settings.config.nodeMeta,
+    version: compatibleVersion,
+    onChange: () => hooks.onNodeMetaChange(),
+  });
+  const validity = new Validity({
+    isOn: () => settings.config.performance.rememberAnswers,
+    answersReads: (allowStale) => side.answersReads(allowStale),
+    ...(config.acl.enabled ? { rights: () => side.rightsEdition() } : {}),
+  });
+  const tokens = new AgentTokens({
+    configured: tokensOf(config),
+    files: config.acl.enableTokenPersistence ? files : undefined,
+    logger,
+    onChange: validity.allChanged,
+  });
+  log.hide(() => [
+    ...tokens.secrets,
+    settings.config.acl.tokens.master,
+    ...Object.values(settings.config.acl.tokens.containers),
+    settings.config.gossip.encrypt,
+  ]);
+
+  const probeDeps = { ...probes, logger };
+  const discover: Discover = (entry) => resolveJoinAddresses(entry, probeDeps);
+  const streams = new TcpNetwork();
+  /** The membership is created after the role, which needs a reference to it. */
+  const created: { membership?: Membership } = {};
+  const side: ClusterSide = await openRole(context, {
+    tokens,
+    validity,
+    streams,
+    discover,
+    trustedRoots: () => side.trustedRoots(),
+    membership: () => created.membership,
+    memberCount: () => membership.memberCount,
+    onServerUp: hooks.onServersChange,
+  });
+  const journals = config.devMode ? null : config.dataDir;
+  const membership: Membership = await Membership.create(
+    config,
+    {
+      nodeName: config.nodeName,
+      nodeId,
+      version: compatibleVersion,
+      advertise: nodeAddress,
+      advertiseWan: config.addresses.advertiseWan ?? nodeAddress,
+    },
+    {
+      onMembers: (event, pool) => {
+        side.membersChanged(event, pool);
+        if (pool === 'lan') nodeMeta.membersChanged(event.members);
+        poolReach.membersChanged(event);
+      },
+      onUserEvent: hooks.onUserEvent,
+      onNewLeader: (leader) => {
+        logger.info('New leader elected', { leader });
+        hooks.onServersChange();
+      },
+    },
+    {
+      clock,
+      random,
+      logger,
+      metrics,
+      datagrams: new UdpNetwork(),
+      streams,
+      resolve: resolveHost,
+      files,
+      openJournal: journals === null ? undefined : (path) => openAppendFile(join(journals, path)),
+    },
+  );
+  created.membership = membership;
+
+  const cache = new AgentCache({
+    caller: side.caller,
+    ...(config.acl.enabled ? { resolveToken: async (secret: string) => await side.resolveToken(secret) } : {}),
+    clock,
+    random,
+    metrics,
+    limits: () => settings.config.cache,
+    defaultQueryTimeMs: config.defaultQueryTimeMs,
+    maxQueryTimeMs: config.maxQueryTimeMs,
+  });
+  const coordinateReports = new CoordinateReports({
+    caller: side.caller,
+    datacenter: config.datacenter,
+    nodeName: config.nodeName,
+    token: () => tokens.agent,
+    accessorOf: (token) => side.accessorOf(token),
+    coordinate: () => membership.coordinate ?? unmeasuredCoordinate,
+    memberCount: () => membership.memberCount,
+    clock,
+    random,
+    logger,
+  });
+
+  const joins = createRetryJoins(context, membership, discover);
+  return { poolReach, nodeMeta, validity, tokens, side, membership, cache, coordinateReports, joins };
+}
+
+interface RoleDeps {
+  readonly tokens: AgentTokens;
+  readonly validity: Validity;
+  readonly streams: TcpNetwork;
+  readonly discover: Discover;
+  readonly trustedRoots: () => readonly string[];
+  readonly membership: () => Membership | undefined;
+  readonly memberCount: () => number;
+  readonly onServerUp: () => void;
+}
+
+/** Creates the server or client role with its TLS configuration. */
+async function openRole(context: AgentContext, deps: RoleDeps): Promise<ClusterSide> {
+  const { config, settings, clock, systemClock, random, logger, metrics, lifecycle, files, nodeId, addresses } =
+    context;
+  const { tokens, validity, streams, discover } = deps;
+  const tlsSettings: TlsSettings = {
+    identity: () => {
+      const ca = [...settings.tlsFiles.ca, ...deps.trustedRoots()].join('\n');
+      const own = { ca, cert: settings.tlsFiles.cert, key: settings.tlsFiles.key };
+      const signed = autoEncrypt?.identity;
+      return signed === undefined ? own : { ...signed, ca: `${own.ca}\n${signed.ca}` };
+    },
+    ...rpcTlsLimits(config),
+  };
+  // A server connects only to servers, and the mesh CA cannot vouch for those.
+  const configuredIdentity = () => ({ ...settings.tlsFiles, ca: settings.tlsFiles.ca.join('\n') });
+  const tlsClient = createTlsClient(
+    config.server.enabled && config.tls.verifyServerHostname
+      ? { ...tlsSettings, identity: configuredIdentity }
+      : tlsSettings,
+  );
+  const fail = (error: Error): void => {
+    logger.error('cannot go on; the next start takes up what is on the disk', { error });
+    lifecycle.exit(1);
+  };
+  const autoEncrypt = config.autoEncrypt.tls
+    ? new AutoEncrypt({
+        nodeName: config.nodeName,
+        datacenter: config.datacenter,
+        dnsNames: config.autoEncrypt.dnsSan,
+        ipAddresses: config.autoEncrypt.ipSan,
+        servers: async () => {
+          const entries = await Promise.all([...config.join.start, ...config.join.retry].map(discover));
+          return serverHosts(entries.flat(), resolveHost);
+        },
+        sign: signByServers(config, { clock, streams, tls: tlsClient }),
+        token: () => tokens.agent,
+        clock,
+        random,
+        logger,
+      })
+    : undefined;
+  return config.server.enabled
+    ? await openServerSide({
+        config,
+        nodeId,
+        address: addresses.nodeAddress,
+        version: compatibleVersion,
+        replicationToken: () => tokens.replication,
+        membership: deps.membership,
+        clock,
+        raftClock: systemClock,
+        random,
+        logger,
+        metrics,
+        streams,
+        http: requestOverHttp,
+        files: config.devMode ? undefined : files,
+        tls: { client: tlsClient, server: settings.tlsFiles.cert === '' ? null : createTlsServer(tlsSettings) },
+        ca: () => settings.tlsFiles.ca,
+        disk: config.devMode || config.dataDir === null ? undefined : nodeDisk(config.dataDir),
+        onClusterChange: validity.clusterChanged,
+        onFailure: fail,
+      })
+    : openClientSide({
+        config: () => settings.config,
+        clock,
+        random,
+        logger,
+        metrics,
+        streams,
+        tls: tlsClient,
+        autoEncrypt,
+        memberCount: deps.memberCount,
+        onServerUp: deps.onServerUp,
+      });
+}
+
+/** Creates the `retry_join` loops of both pools without starting them. */
+function createRetryJoins(
+  { settings, clock, logger, lifecycle }: AgentContext,
+  membership: Membership,
+  discover: Discover,
+): readonly RetryJoin[] {
+  const retryJoin = (cluster: 'LAN' | 'WAN', entries: readonly string[], intervalMs: number, retriesMax: number) =>
+    new RetryJoin({
+      cluster,
+      entries,
+      intervalMs,
+      retriesMax,
+      discover,
+      join: (addresses) => membership.join(addresses, { wan: cluster === 'WAN' }),
+      onExhausted: () => lifecycle.exit(1),
+      clock,
+      logger,
+    });
+  const { retry, retryIntervalMs, retryMax, retryWan, retryIntervalWanMs, retryMaxWan } = settings.config.join;
+  return [
+    retryJoin('LAN', retry, retryIntervalMs, retryMax),
+    ...(membership.wan === undefined ? [] : [retryJoin('WAN', retryWan, retryIntervalWanMs, retryMaxWan)]),
+  ];
+}

@@ -1,0 +1,81 @@
+/** Creates what the cluster, local and API components share: telemetry, the data directory and the node's identity. */
+import type { Config } from '../../config/index.ts';
+import type { ProbePorts } from '../../environment/index.ts';
+import type { Clock, DockerEngine, FileStore, Logger, Metrics, Random } from '../../interfaces/index.ts';
+import { DockerodeEngine } from '../../platform/docker/dockerode-engine.ts';
+import { engineEndpoint } from '../../platform/docker/endpoint.ts';
+import { createProbePorts } from '../../platform/environment-probes.ts';
+import { openDataDirectory } from '../../platform/fs/data-directory.ts';
+import { readHostId } from '../../platform/host-id.ts';
+import type { LogSystem } from '../../platform/log/logger.ts';
+import { openTelemetry, type Telemetry } from '../../platform/metrics/telemetry.ts';
+import type { Settings } from '../current-config.ts';
+import type { Lifecycle } from '../lifecycle.ts';
+import { type Addresses, findAddresses } from '../startup/addresses.ts';
+import { resolveNodeId } from '../startup/node-id.ts';
+
+/** The process-wide objects that exist before any component. */
+export interface ProcessContext {
+  readonly settings: Settings;
+  readonly env: NodeJS.ProcessEnv;
+  /** Logs the exceptions of its timers. */
+  readonly clock: Clock;
+  /** The clock for Raft, in which an exception ends the process. */
+  readonly systemClock: Clock;
+  readonly random: Random;
+  readonly log: LogSystem;
+  readonly logger: Logger;
+  readonly lifecycle: Lifecycle;
+}
+
+export interface AgentContext extends ProcessContext {
+  /** The configuration at start-up. Reloadable settings must be read from `settings`. */
+  readonly config: Config;
+  readonly telemetry: Telemetry;
+  readonly metrics: Metrics;
+  /** The data directory, if there is one. */
+  readonly files: FileStore | undefined;
+  readonly nodeId: string;
+  readonly engines: readonly DockerEngine[];
+  readonly probes: ProbePorts;
+  readonly addresses: Addresses;
+  /** The shell for remote execution and watch handlers. */
+  readonly shell: string;
+}
+
+export async function createContext(base: ProcessContext): Promise<AgentContext> {
+  const { settings, env, clock, random, logger } = base;
+  const { config } = settings;
+  const telemetry = openTelemetry(config.telemetry, clock, logger);
+  const { metrics } = telemetry.system;
+
+  const files = config.dataDir === null ? undefined : await openDataDirectory(config.dataDir);
+  const hostId = config.disableHostNodeId ? undefined : await readHostId();
+  const nodeId = await resolveNodeId(config.nodeId ?? '', files, random, hostId);
+
+  const engines = createEngines(base, metrics);
+  const probes = createProbePorts(clock, engines[0] ?? null);
+  const addresses = await findAddresses(config, probes, logger);
+
+  const shell = env.SHELL || '/bin/sh';
+  return { ...base, config, telemetry, metrics, files, nodeId, engines, probes, addresses, shell };
+}
+
+function createEngines(
+  { settings, env, clock, random, logger }: ProcessContext,
+  metrics: Metrics,
+): readonly DockerEngine[] {
+  const { enabled, dockerHosts } = settings.config.registrator;
+  // Docker checks need an engine whether or not containers are watched.
+  const urls = dockerHosts.length > 0 && enabled !== false ? dockerHosts : [dockerHosts[0]];
+  return urls.map(
+    (url) =>
+      new DockerodeEngine({
+        endpoint: engineEndpoint(env, url),
+        clock,
+        random,
+        logger: logger.named('docker'),
+        metrics,
+      }),
+  );
+}

@@ -1,0 +1,172 @@
+/** Creates the components for this host's services: local state, checks, anti-entropy, events and the registrators. */
+import { hostname } from 'node:os';
+import { type CheckTls, createChecks } from '../../checks/index.ts';
+import type { Config } from '../../config/index.ts';
+import { ecsTaskAddresses } from '../../environment/index.ts';
+import { requestOverHttp } from '../../platform/environment-probes.ts';
+import { storeScript } from '../../platform/fs/script-file.ts';
+import { systemRoots } from '../../platform/net/system-roots.ts';
+import { SystemProcessRunner } from '../../platform/process-runner.ts';
+import {
+  createRegistrator,
+  type RegistrationBackend,
+  type Registrator,
+  validateRegistratorOptions,
+} from '../../registrator/index.ts';
+import { RemoteExec } from '../cluster/remote-exec.ts';
+import { UserEvents } from '../cluster/user-events.ts';
+import { localStateOptions, registratorOptionsOf, taggedAddresses } from '../component-options.ts';
+import { createAliasSource } from '../local/alias-source.ts';
+import { AntiEntropy } from '../local/anti-entropy.ts';
+import { CapturedTokens } from '../local/captured-tokens.ts';
+import { LocalState } from '../local/local-state.ts';
+import { Persistence } from '../local/persistence.ts';
+import { createLocalBackend } from '../local/registrator-backend.ts';
+import { Registry } from '../local/registry.ts';
+import { Timeline } from '../local/timeline.ts';
+import { readTlsFiles } from '../security/tls-files.ts';
+import type { ClusterComponents } from './cluster.ts';
+import type { AgentContext } from './context.ts';
+
+export interface LocalComponents {
+  readonly timeline: Timeline;
+  readonly state: LocalState;
+  readonly remoteExec: RemoteExec;
+  readonly events: UserEvents;
+  readonly sync: AntiEntropy;
+  readonly registry: Registry;
+  readonly registrators: readonly Registrator[];
+}
+
+export function assembleLocal(context: AgentContext, cluster: ClusterComponents): LocalComponents {
+  const { config, settings, env, clock, random, logger, metrics, files, nodeId, engines, shell } = context;
+  const { nodeAddress } = context.addresses;
+  const { nodeMeta, validity, tokens, side, membership } = cluster;
+  const timeline = new Timeline(clock);
+  const state = new LocalState({
+    clock,
+    random,
+    options: localStateOptions(config),
+    onDirty: () => sync.trigger(),
+    onNews: (news) => timeline.hearLocal(news, (id) => state.services.get(id)?.service),
+  });
+  state.onChange(validity.agentChanged);
+  const remoteExec = new RemoteExec({
+    caller: side.caller,
+    datacenter: config.datacenter,
+    nodeName: config.nodeName,
+    token: () => tokens.agent,
+    clock,
+    logger,
+    processRunner: new SystemProcessRunner({ clock }),
+    storeScript,
+    shell,
+    disabled: config.disableRemoteExec,
+  });
+  const events = new UserEvents({
+    nodeName: config.nodeName,
+    services: () => state.serviceRecords,
+    caller: side.caller,
+    random,
+    logger,
+    onRemoteExec: (event) => void remoteExec.handle(event),
+  });
+  const checks = createChecks({
+    clock,
+    random,
+    logger,
+    metrics,
+    processRunner: new SystemProcessRunner({ clock }),
+    docker: () => engines[0],
+    aliasSource: createAliasSource({
+      state,
+      caller: side.caller,
+      datacenter: config.datacenter,
+      clock,
+      token: () => tokens.user,
+    }),
+    options: {
+      outputMaxSize: config.checkOutputMaxSize,
+      discardOutput: config.discardCheckOutput,
+      tls: { ...(config.tls.forChecks ? checkTls(config) : {}), roots: () => systemRoots(env) },
+    },
+    onStatus: (id, status, output) => registry.checkSays(id, status, output),
+  });
+  const capturedTokens = new CapturedTokens(() => tokens.user);
+  const sync = new AntiEntropy({
+    state,
+    caller: capturedTokens.withFallback(side.caller),
+    node: () => ({
+      ID: nodeId,
+      Node: config.nodeName,
+      Address: nodeAddress,
+      Datacenter: config.datacenter,
+      TaggedAddresses: taggedAddresses(config, nodeAddress),
+      Meta: nodeMeta.current,
+    }),
+    clock,
+    random,
+    logger,
+    acl: {
+      user: () => tokens.user,
+      files: () => tokens.files,
+      agent: () => tokens.agent,
+      accessorOf: (token) => side.accessorOf(token),
+    },
+    memberCount: () => membership.memberCount,
+    isLimited: () => settings.config.limits.rpcRate > 0,
+  });
+  const registry = new Registry({
+    state,
+    checks,
+    antiEntropy: sync,
+    capturedTokens,
+    persistence: files && new Persistence({ files, clock, logger }),
+    clock,
+    logger,
+    options: {
+      nodeName: config.nodeName,
+      scripts: { fromApi: config.enableRemoteScriptChecks, fromFiles: config.enableLocalScriptChecks },
+      sidecarPorts: { min: config.ports.sidecarMin, max: config.ports.sidecarMax },
+    },
+  });
+  const registrators = createRegistrators(context, createLocalBackend(state, registry), timeline);
+  return { timeline, state, remoteExec, events, sync, registry, registrators };
+}
+
+function createRegistrators(
+  context: AgentContext,
+  backend: RegistrationBackend,
+  timeline: Timeline,
+): readonly Registrator[] {
+  const { settings, clock, random, logger, metrics, engines } = context;
+  const { facts, hostAddress } = context.addresses;
+  if (settings.config.registrator.enabled === false) return [];
+  const options = registratorOptionsOf(settings.config, {
+    hostname: hostname(),
+    hostAddress: () => hostAddress.current,
+    ownContainerIds: facts.container.inContainer ? facts.container.candidates.map(({ id }) => id) : [],
+  });
+  const problems = validateRegistratorOptions(options);
+  if (problems.length > 0) throw new Error(`registrator: ${problems.join(' ')}`);
+  return engines.map((engine) =>
+    createRegistrator({
+      engine,
+      backend,
+      options,
+      clock,
+      random,
+      logger: logger.named('registrator'),
+      metrics,
+      onEngineEvent: (event) => timeline.hearEngine(event),
+      onEngineUp: () => hostAddress.engineAnswers(),
+      taskAddress: ecsTaskAddresses({ clock, http: requestOverHttp }, () => [hostAddress.current.ipv4]),
+    }),
+  );
+}
+
+/** Returns the agent's CA and certificate, for checks of services that require a client certificate. */
+function checkTls(config: Config): CheckTls {
+  const { ca, cert, key } = readTlsFiles(config);
+  return { ...(ca.length === 0 ? {} : { ca: [...ca] }), ...(cert === '' ? {} : { cert, key }) };
+}
