@@ -11,6 +11,7 @@
 import { statSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
+import type Dockerode from 'dockerode';
 import {
   type Clock,
   type ContainerInspect,
@@ -45,16 +46,29 @@ const apiVersionMax = '1.50';
  */
 export const acceptedMs = 1_000;
 
-/** The method of docker-modem, dockerode's transport, that sends requests. */
-interface Modem {
-  dial(options: Readonly<Record<string, unknown>>, callback: (error: unknown, data: unknown) => void): void;
+interface AbortOptions {
+  readonly abortSignal: AbortSignal;
 }
 
-/** A client for an engine that has responded. */
-interface Link {
-  readonly modem: Modem;
-  /** The prefix of each request path: the endpoint's base path and the negotiated API version. */
-  readonly prefix: string;
+/** The dockerode methods that this file uses. The published types omit `abortSignal` for several of them. */
+interface Client {
+  version(options: AbortOptions): Promise<EngineVersion>;
+  info(options: AbortOptions): Promise<EngineInfo>;
+  listContainers(options: AbortOptions & { readonly all: boolean }): Promise<readonly ContainerSummary[]>;
+  getContainer(id: string): { inspect(options: AbortOptions): Promise<ContainerInspect> };
+  getService(id: string): { inspect(options: AbortOptions): Promise<ServiceInspect> };
+  readonly modem: {
+    dial(options: Readonly<Record<string, unknown>>, callback: (error: unknown, data: unknown) => void): void;
+  };
+}
+
+/** Describes a request for its timeout and the timeout's error message. */
+type RequestSummary = Pick<EngineRequest, 'method' | 'path' | 'timeoutMs'>;
+
+interface Sent<T> {
+  readonly data: T;
+  /** Detaches the request from the caller's signal. A stream stays attached until it closes. */
+  readonly release: () => void;
 }
 
 export class DockerodeEngine implements DockerEngine, EngineTransport {
@@ -62,8 +76,8 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #exec: DockerExec;
-  #link: Promise<Link> | undefined;
-  #departureTold = false;
+  #client: Promise<Client> | undefined;
+  #hasLoggedFallback = false;
 
   constructor(options: {
     readonly endpoint: EngineEndpoint;
@@ -85,31 +99,37 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
   }
 
   version(signal?: AbortSignal): Promise<EngineVersion> {
-    return this.#get('/version', signal);
+    return this.#get('/version', signal, (client, options) => client.version(options));
   }
 
   info(signal?: AbortSignal): Promise<EngineInfo> {
-    return this.#get('/info', signal);
+    return this.#get('/info', signal, (client, options) => client.info(options));
   }
 
-  async listContainers(options: { readonly all: boolean }, signal?: AbortSignal): Promise<readonly ContainerSummary[]> {
-    return this.#get('/containers/json?', signal, { all: options.all });
+  listContainers({ all }: { readonly all: boolean }, signal?: AbortSignal): Promise<readonly ContainerSummary[]> {
+    return this.#get('/containers/json', signal, (client, options) => client.listContainers({ ...options, all }));
   }
 
   inspectContainer(id: string, signal?: AbortSignal): Promise<ContainerInspect> {
-    return this.#get(`/containers/${encodeURIComponent(id)}/json`, signal);
+    const escaped = encodeURIComponent(id);
+    return this.#get(`/containers/${escaped}/json`, signal, (client, options) =>
+      client.getContainer(escaped).inspect(options),
+    );
   }
 
   inspectImage(id: string, signal?: AbortSignal): Promise<ImageInspect> {
-    return this.#get(`/images/${encodeURIComponent(id)}/json`, signal);
+    const path = `/images/${encodeURIComponent(id)}/json`;
+    return this.request({ method: 'GET', path, success: [200] }, signal) as Promise<ImageInspect>;
   }
 
   inspectNetwork(id: string, signal?: AbortSignal): Promise<NetworkInspect> {
-    return this.#get(`/networks/${encodeURIComponent(id)}`, signal);
+    const path = `/networks/${encodeURIComponent(id)}`;
+    return this.request({ method: 'GET', path, success: [200] }, signal) as Promise<NetworkInspect>;
   }
 
   inspectService(id: string, signal?: AbortSignal): Promise<ServiceInspect> {
-    return this.#get(`/services/${encodeURIComponent(id)}`, signal);
+    const escaped = encodeURIComponent(id);
+    return this.#get(`/services/${escaped}`, signal, (client, options) => client.getService(escaped).inspect(options));
   }
 
   exec(containerId: string, options: ExecOptions, signal?: AbortSignal): Promise<ExecResult> {
@@ -144,7 +164,7 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
       }
     } catch (error) {
       signal.throwIfAborted();
-      throw this.#explain(error);
+      throw this.#toEngineError(error);
     } finally {
       stream.destroy();
     }
@@ -163,27 +183,55 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
     return stream;
   }
 
-  #get<T>(path: string, signal: AbortSignal | undefined, query: Readonly<Record<string, unknown>> = {}): Promise<T> {
-    return this.request({ method: 'GET', path, query, success: [200] }, signal) as Promise<T>;
+  /** Calls one of dockerode's methods. `path` only names the request in the timeout error. */
+  async #get<T>(
+    path: string,
+    signal: AbortSignal | undefined,
+    call: (client: Client, options: AbortOptions) => Promise<T>,
+  ): Promise<T> {
+    const client = await abortable(this.#connect(), signal);
+    const { data, release } = await this.#send({ method: 'GET', path }, signal, (options) => call(client, options));
+    release();
+    return data;
   }
 
+  /**
+   * Sends a request through docker-modem, dockerode's transport. dockerode's methods for inspecting images and networks
+   * ignore `abortSignal`, so a timeout could not close their connections. Events and exec use the generic
+   * {@link EngineTransport}, which also provides streams and per-request timeouts.
+   */
   async #dial(
     request: EngineRequest,
     signal: AbortSignal | undefined,
     isStream: boolean,
     upgrade: boolean,
-  ): Promise<{ data: unknown; release: () => void }> {
-    const link = await abortable(this.#connect(), signal);
-    return this.#dialWith(link, request, signal, isStream, upgrade);
+  ): Promise<Sent<unknown>> {
+    const { modem } = await abortable(this.#connect(), signal);
+    const dialOptions = {
+      path: request.path,
+      method: request.method,
+      isStream,
+      ...(upgrade ? { hijack: true, openStdin: true } : {}),
+      allowEmpty: request.method === 'POST',
+      statusCodes: Object.fromEntries(request.success.map((status) => [status, true])),
+      options: { ...request.query, ...request.body },
+    };
+    return this.#send(
+      request,
+      signal,
+      (options) =>
+        new Promise((resolve, reject) => {
+          modem.dial({ ...dialOptions, ...options }, (error, data) => (error ? reject(error as Error) : resolve(data)));
+        }),
+    );
   }
 
-  #dialWith(
-    { modem, prefix }: Link,
-    request: EngineRequest,
+  /** Applies the timeout and the caller's signal to one request, and converts its failure to an EngineError. */
+  #send<T>(
+    request: RequestSummary,
     signal: AbortSignal | undefined,
-    isStream: boolean,
-    upgrade: boolean,
-  ): Promise<{ data: unknown; release: () => void }> {
+    start: (options: AbortOptions) => Promise<T>,
+  ): Promise<Sent<T>> {
     const timeoutMs = request.timeoutMs ?? engineRequestTimeoutMs;
     const cancel = new AbortController();
     const onAbort = (): void => cancel.abort(signal?.reason);
@@ -193,7 +241,7 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
       const fail = (error: unknown): void => {
         timer?.cancel();
         release();
-        reject(signal?.aborted ? (signal.reason as Error) : this.#explain(error));
+        reject(signal?.aborted ? (signal.reason as Error) : this.#toEngineError(error));
       };
       const onTimeout = (): void => {
         const what = `${request.method} ${request.path.split('?')[0]}`;
@@ -207,51 +255,35 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
       const timer = timeoutMs === Infinity ? undefined : this.#clock.after(timeoutMs, onTimeout);
       // dockerode does not report a connection that closes during a response, so the abort itself rejects.
       cancel.signal.addEventListener('abort', () => fail(cancel.signal.reason), { once: true });
-      modem.dial(
-        {
-          path: `${prefix}${request.path}`,
-          method: request.method,
-          abortSignal: cancel.signal,
-          isStream,
-          ...(upgrade ? { hijack: true, openStdin: true } : {}),
-          allowEmpty: request.method === 'POST',
-          statusCodes: Object.fromEntries(request.success.map((status) => [status, true])),
-          options: { ...request.query, ...request.body },
-        },
-        (error, data) => {
-          if (error) {
-            fail(error);
-            return;
-          }
-          timer?.cancel();
-          resolve({ data, release });
-        },
-      );
+      start({ abortSignal: cancel.signal }).then((data) => {
+        timer?.cancel();
+        resolve({ data, release });
+      }, fail);
     });
   }
 
   /** Negotiates the API version on first use, and again after a connection failure. */
-  #connect(): Promise<Link> {
-    this.#link ??= this.#open().catch((error: unknown) => {
-      this.#link = undefined;
+  #connect(): Promise<Client> {
+    this.#client ??= this.#open().catch((error: unknown) => {
+      this.#client = undefined;
       throw error;
     });
-    return this.#link;
+    return this.#client;
   }
 
-  async #open(): Promise<Link> {
+  async #open(): Promise<Client> {
     const endpoint = this.#endpoint;
-    if (endpoint.departure !== undefined && !this.#departureTold) {
-      this.#departureTold = true;
+    if (endpoint.departure !== undefined && !this.#hasLoggedFallback) {
+      this.#hasLoggedFallback = true;
       this.#logger.warn('this is not the engine of the docker command; set DOCKER_HOST to say which one is meant', {
         engine: endpoint.url,
         reason: endpoint.departure,
       });
     }
     if (endpoint.kind === 'unix' && isMissing(endpoint.socketPath)) {
-      throw this.#explain(Object.assign(new Error(`connect ENOENT ${endpoint.socketPath}`), { code: 'ENOENT' }));
+      throw this.#toEngineError(Object.assign(new Error(`connect ENOENT ${endpoint.socketPath}`), { code: 'ENOENT' }));
     }
-    const { default: Dockerode } = await import('dockerode');
+    const { default: Docker } = await import('dockerode');
     const base = endpoint.kind === 'unix' ? '' : endpoint.basePath;
     const options = {
       // The HTTP agent makes the connection. Any endpoint is passed as a socket path, which docker-modem does not
@@ -261,17 +293,21 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
       agent: new EngineAgent(endpoint),
       headers: endpoint.kind === 'unix' ? {} : { Host: hostPort(endpoint.host, endpoint.port) },
     };
-    const modem = withoutDockerHost(
-      () => new Dockerode(options as ConstructorParameters<typeof Dockerode>[0]).modem as unknown as Modem,
+    // docker-modem ignores `pathPrefix` for socket paths but prepends `version`, so that option carries the base path too.
+    const clientFor = (prefix: string): Client => {
+      const all = { ...options, version: prefix.slice(1) } as Dockerode.DockerOptions;
+      return withoutDockerHost(() => new Docker(all) as unknown as Client);
+    };
+    const unversioned = clientFor(base);
+    const { data } = await this.#send({ method: 'GET', path: '/version' }, undefined, (abort) =>
+      unversioned.version(abort),
     );
-    const probe = { method: 'GET', path: '/version', success: [200] } as const;
-    const asked = await this.#dialWith({ modem, prefix: base }, probe, undefined, false, false);
-    const { ApiVersion = apiVersionMax } = asked.data as EngineVersion;
-    return { modem, prefix: `${base}/v${lowerVersion(ApiVersion, apiVersionMax)}` };
+    const { ApiVersion = apiVersionMax } = data;
+    return clientFor(`${base}/v${lowerVersion(ApiVersion, apiVersionMax)}`);
   }
 
   /** Converts any failure to an EngineError with a suggested fix. */
-  #explain(error: unknown): EngineError {
+  #toEngineError(error: unknown): EngineError {
     if (error instanceof EngineError) return error;
     const { statusCode, json, code, message } = error as {
       statusCode?: number;
@@ -282,7 +318,7 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
     if (statusCode !== undefined) {
       return new EngineError((json?.message ?? message).trim(), statusCode, { cause: error });
     }
-    this.#link = undefined;
+    this.#client = undefined;
     return new EngineError(connectionAdvice(this.#endpoint, code, message), undefined, { cause: error });
   }
 }
