@@ -1,5 +1,5 @@
 import type { FileStore, HttpClient, Logger, Random } from '../../interfaces/index.ts';
-/** What the ACL endpoints have at hand. */
+/** The dependencies of the ACL endpoints. */
 import { type ACLReplicationStatus, CallError } from '../../model/index.ts';
 import type { Endpoint } from '../endpoint-context.ts';
 import type { Primary } from '../primary-datacenter.ts';
@@ -8,22 +8,24 @@ import type { AclResolver } from './resolver.ts';
 export interface AclEndpoint extends Endpoint {
   readonly resolver: AclResolver;
   readonly random: Random;
-  /** Asks those who vouch for who logs in. */
+  /** The client for requests to identity providers during a login. */
   readonly http: HttpClient;
-  /** The data directory, where an operator may leave a word for the servers; undefined when there is none. */
+  /**
+   * The data directory, where an operator can put the bootstrap reset file. Undefined if there is no data directory.
+   */
   readonly files: FileStore | undefined;
   readonly logger: Logger;
-  /** Where global tokens are written. */
+  /** The primary datacenter, where global tokens are written. */
   readonly primary: Primary;
   readonly replicationStatus: () => ACLReplicationStatus;
 }
 
-/** @throws CallError where logins make no tokens: those would be this datacenter's own. */
+/** @throws CallError if this datacenter does not support local tokens, which logins create. */
 export function requireLogins({ primary }: AclEndpoint): void {
   if (!primary.allowsLocalTokens) throw new CallError('Token replication is required for auth methods to function');
 }
 
-/** @throws CallError outside the primary datacenter, where the first token is made. */
+/** @throws CallError outside the primary datacenter, because only the primary can bootstrap ACLs. */
 export function requirePrimary({ primary }: AclEndpoint): void {
   if (!primary.isHere) throw new CallError('ACL support disabled');
 }

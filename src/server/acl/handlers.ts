@@ -1,5 +1,5 @@
 import { byteStringFromUtf8 } from '../../lib/index.ts';
-/** `ACL.*`: all of it, and what asks about rights instead of using them. */
+/** Builds the handlers of all `ACL.*` methods, including `ACL.Authorize`, which reports a token's permissions. */
 import {
   type ACLAuthorizationRequest,
   type AclCalls,
@@ -46,7 +46,7 @@ export function aclHandlers(endpoint: AclEndpoint): Handlers<keyof AclCalls> {
   return endpoint.resolver.enabled ? handlers : disabled(handlers);
 }
 
-/** While ACLs are off none of these calls does anything. */
+/** Replaces each handler with one that fails, for use when ACLs are disabled. */
 function disabled<M extends CallName>(handlers: Handlers<M>): Handlers<M> {
   const refuse = (): Promise<never> => Promise.reject(new CallError('ACL support disabled'));
   return Object.fromEntries(
@@ -54,7 +54,7 @@ function disabled<M extends CallName>(handlers: Handlers<M>): Handlers<M> {
   ) as unknown as Handlers<M>;
 }
 
-/** @throws CallError for what there is not. */
+/** @throws CallError for an unknown resource or access level. */
 function isAllowed(authorizer: Authorizer, { Resource, Access, Segment }: ACLAuthorizationRequest): boolean {
   const access = Access.toLowerCase();
   const invalid = (): CallError => new CallError(`Invalid access level for ${Resource} resource: ${Access}`);

@@ -1,7 +1,7 @@
 import type { Logger, Timer } from '../../interfaces/index.ts';
 /**
- * What the leader sees to before anything is served with ACLs on: the policy with all rights, the configured master
- * token, the anonymous token; and afterwards, that tokens whose time is over go.
+ * The leader's ACL duties. Before it serves requests, the leader creates the global-management policy, the configured
+ * master token and the anonymous token. Afterwards it periodically deletes expired tokens.
  */
 import {
   anonymousTokenAccessor,
@@ -14,9 +14,9 @@ import { aclPolicyHash, aclTokenHash, isUuid } from '../../state/index.ts';
 import type { AclEndpoint } from './endpoint-context.ts';
 import { managementToken, now } from './tokens.ts';
 
-/** How often expired tokens are looked for, ms; they are worth nothing before. */
+/** The interval between scans for expired tokens, in ms. An expired token is rejected even before it is deleted. */
 const reapIntervalMs = 30_000;
-/** Tokens that one command deletes. */
+/** The maximum number of tokens that one command deletes. */
 const reapBatch = 256;
 
 const managementRules = `
@@ -46,7 +46,7 @@ session_prefix "" {
 	policy = "write"
 }`;
 
-/** @param masterToken secret of a token that has all rights from the start; "" for none. */
+/** @param masterToken the secret of the initial management token, or "" for none. */
 export async function initialiseAcl(endpoint: AclEndpoint, masterToken: string, logger: Logger): Promise<void> {
   const { store, log } = endpoint;
   const before = store.acl.policyRecord(globalManagementPolicyId);
@@ -86,7 +86,7 @@ export async function initialiseAcl(endpoint: AclEndpoint, masterToken: string, 
   }
 }
 
-/** Deletes tokens whose time is over. */
+/** Periodically deletes expired tokens. */
 export class TokenReaper {
   readonly #endpoint: AclEndpoint;
   readonly #logger: Logger;

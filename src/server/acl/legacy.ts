@@ -1,7 +1,7 @@
 import { inTurns, mapping, selecting } from '../../interfaces/index.ts';
 /**
- * `ACL.Apply`, `ACL.Get`, `ACL.List`: tokens of the time before policies, that carry their rules themselves. The leader
- * gives them an accessor at once, so that the newer calls know them too.
+ * Handles `ACL.Apply`, `ACL.Get` and `ACL.List` for legacy tokens, which embed their rules instead of linking to
+ * policies. The leader assigns an accessor ID immediately, so that the current API can also address these tokens.
  */
 import {
   type ACLToken,
@@ -83,7 +83,10 @@ function validate({ Type, Rules }: LegacyACL): void {
   }
 }
 
-/** Of a token with a type: those of today have one where the old system can say what they may, as the master token. */
+/**
+ * Converts a token that has a type to the legacy format. A current token has a type if the legacy system can express
+ * its permissions, as with the master token.
+ */
 export function legacyOf({ SecretID, Description, Type, Rules, CreateIndex, ModifyIndex }: ACLToken): LegacyACL {
   return { ID: SecretID, Name: Description, Type, Rules, CreateIndex, ModifyIndex };
 }

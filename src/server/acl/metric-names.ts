@@ -1,4 +1,4 @@
-/** Names of the samples that time the ACL commands. */
+/** The names of the timing metrics of the ACL commands. */
 import type { AclCommandName } from '../../state/index.ts';
 
 export const aclCommandSamples: Readonly<Record<AclCommandName, readonly string[]>> = {

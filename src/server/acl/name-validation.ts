@@ -1,4 +1,4 @@
-/** Which names ACL objects may have, and which links they may hold. */
+/** Validates the names, links and identities of ACL objects. */
 import {
   type ACLGrants,
   type ACLLink,
@@ -8,16 +8,16 @@ import {
 } from '../../model/index.ts';
 import { joinKey, type StateStore } from '../../state/index.ts';
 
-/** Longest name of a policy or an auth method. */
+/** The maximum name length of a policy or an auth method. */
 const nameMax = 128;
-/** Longest name of a role, service identity or node identity. */
+/** The maximum name length of a role, service identity or node identity. */
 const longNameMax = 256;
-/** Links and identities an object may hold; a token is resolved as a whole. */
+/** The maximum number of links or identities per object. Resolving a token processes all of them in one step. */
 const linksMax = 1024;
 
 const validCharacters = "Only alphanumeric characters, '-' and '_' are allowed";
 
-/** @throws CallError with the peer's text. */
+/** @throws CallError with Consul's message. */
 export function requireName(kind: 'Policy' | 'Role' | 'Auth Method', name: string): void {
   if (name === '') throw new CallError(`Invalid ${kind}: no Name is set`);
   const max = kind === 'Role' ? longNameMax : nameMax;
@@ -38,8 +38,8 @@ export function isRoleName(name: string): boolean {
 }
 
 /**
- * Links by ID, without names: those may change.
- * @throws CallError for one that leads nowhere.
+ * Resolves links to IDs. Names are omitted because they can change.
+ * @throws CallError if the target of a link does not exist.
  */
 export function resolvedLinks(
   store: StateStore,
@@ -66,15 +66,16 @@ type ACLIdentities = Pick<ACLGrants, 'ServiceIdentities' | 'NodeIdentities'>;
 type GivenIdentities = ACLIdentities & Pick<ACLGrants, 'TemplatedPolicies'>;
 
 /**
- * The identities as they are stored: each once, by name.
- * @throws CallError with the peer's text.
+ * Validates identities and returns them deduplicated and sorted by name.
+ * @throws CallError with Consul's message.
  */
 export function requireIdentities(
   kind: 'token' | 'role',
   { ServiceIdentities, NodeIdentities, TemplatedPolicies = [] }: GivenIdentities,
   local: boolean,
 ): ACLIdentities {
-  // 1.8 servers beside this one would pass them over: the same token would have rights at one and none at another.
+  // Consul 1.8 servers in the same cluster ignore templated policies, so a token's permissions would differ between
+  // servers.
   if (TemplatedPolicies.length > 0) {
     throw new CallError(
       `Templated policies are not known to these servers; give the ${kind} identities, or a policy with the rules that ` +
@@ -104,7 +105,10 @@ export function requireIdentities(
   };
 }
 
-/** One identity for each service, for all the datacenters that any of them names; for every one when one names none. */
+/**
+ * Merges the identities of each service into one with the union of their datacenters. An empty list means all
+ * datacenters.
+ */
 function mergedServices(identities: readonly ACLServiceIdentity[]): readonly ACLServiceIdentity[] {
   const merged = new Map<string, ACLServiceIdentity>();
   for (const identity of identities) {

@@ -1,5 +1,5 @@
 import { inTurns, mapping, selecting } from '../../interfaces/index.ts';
-/** `ACL.Policy*` and `ACL.Role*`. */
+/** Handles `ACL.Policy*` and `ACL.Role*`. */
 import { type ACLPolicy, type ACLRole, CallError, globalManagementPolicyId } from '../../model/index.ts';
 import { aclPolicyHash, aclRoleHash, isUuid } from '../../state/index.ts';
 import { type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
@@ -48,7 +48,8 @@ export function policyHandlers(endpoint: AclEndpoint): Handlers<PolicyCall> {
         request,
         (watch) => {
           const { index, result } = store.acl.policies(watch);
-          // As they are stored: who writes the list leaves out the rules, and copies of 10,000 would take a while.
+          // The stored policies are returned as they are, because copying 10,000 would be slow. The encoder omits the
+          // rules.
           return { ...queryMeta(endpoint, index), Policies: result };
         },
         signal,
@@ -63,7 +64,7 @@ function validatedPolicy(endpoint: AclEndpoint, wanted: ACLPolicy): ACLPolicy {
   const before = wanted.ID === '' ? null : existing('Policy', wanted.ID, (id) => acl.policy(id).result);
   const twin = acl.policyByName(wanted.Name).result;
   if (twin !== null && twin.ID !== before?.ID) {
-    // The peer has two texts.
+    // Consul uses different messages for a create and an update.
     const what = before === null ? 'A Policy with Name' : 'A policy with name';
     throw new CallError(`Invalid Policy: ${what} "${wanted.Name}" already exists`);
   }
@@ -124,7 +125,10 @@ export function roleHandlers(endpoint: AclEndpoint): Handlers<RoleCall> {
   };
 }
 
-/** The roles with the names of their policies. @param policy only those that have the one of this ID; "" for all. */
+/**
+ * Returns the roles with their policy names filled in.
+ * @param policy selects the roles that link to the policy with this ID, or all roles if it is "".
+ */
 function* listed(
   { store }: AclEndpoint,
   roles: readonly ACLRole[],
@@ -154,7 +158,10 @@ function validatedRole(endpoint: AclEndpoint, wanted: ACLRole): ACLRole {
   return { ...role, Hash: aclRoleHash(role) };
 }
 
-/** What is to be updated. @throws CallError with the peer's text. */
+/**
+ * Returns the record to update.
+ * @throws CallError with Consul's message.
+ */
 function existing<T>(kind: 'Policy' | 'Role', id: string, find: (id: string) => T | null): T {
   if (!isUuid(id)) throw new CallError(`${kind} ID invalid UUID`);
   const found = find(id);

@@ -2,26 +2,28 @@ import type { Clock, Logger } from '../../interfaces/index.ts';
 import { type ACLPolicy, type ACLRole, type ACLToken, anonymousTokenSecret, CallError } from '../../model/index.ts';
 import type { ServersCaller } from '../../rpc/index.ts';
 /**
- * The rights of tokens as a client agent learns them: by asking servers for the token, its roles and its policies, and
- * remembering each for a while. What to do when no server answers is the operator's choice (`acl.down_policy`).
+ * Resolves tokens on a client agent. It fetches a token, its roles and its policies from the servers and caches each
+ * with a TTL. `acl.down_policy` selects the behaviour when no server responds.
  */
 import { boundedKey } from '../bounded-key.ts';
 import { Authorizer, type DefaultPolicy } from './policy/authorizer.ts';
 import { Authorizers, policyIdsOf } from './policy/grants.ts';
 import { expiryMs, rootDenied, rootSecrets, tokenNotFound } from './resolver.ts';
 
-/** Tokens, roles and policies remembered, of each kind; at more, the oldest go. */
+/** The maximum number of entries in each of the token, role and policy caches. The oldest entries are evicted first. */
 const rememberedMax = 4096;
-/** Templates remembered that the log has told of. */
+/** The maximum number of unknown templates that are logged. */
 const toldTemplatesMax = 100;
-/** How long an agent whose servers have ACLs off takes its own to be off (ms). */
+/** How long the agent treats ACLs as disabled after the servers report that they are, in ms. */
 const disabledMs = 120_000;
 
 export const downPolicies = ['allow', 'deny', 'extend-cache', 'async-cache'] as const;
 /**
- * - `allow`, `deny`: everything, nothing.
- * - `extend-cache`: what was last known; of tokens never seen, what the default policy says.
- * - `async-cache`: the same, and what is too old is answered with at once and asked for behind the answer.
+ * The behaviour when no server responds.
+ * - `allow`, `deny`: allow or deny every request.
+ * - `extend-cache`: use expired cache entries. The default policy applies to tokens that are not cached.
+ * - `async-cache`: like `extend-cache`, but expired entries are always used immediately and refreshed in the
+ *   background.
  */
 export type DownPolicy = (typeof downPolicies)[number];
 
@@ -29,7 +31,7 @@ export interface RemoteAclSettings {
   readonly enabled: boolean;
   readonly defaultPolicy: DefaultPolicy;
   readonly downPolicy: DownPolicy;
-  /** How long each is taken to be true (ms). */
+  /** The cache TTLs, in ms. */
   readonly tokenTtlMs: number;
   readonly roleTtlMs: number;
   readonly policyTtlMs: number;
@@ -37,11 +39,11 @@ export interface RemoteAclSettings {
 
 export interface RemoteResolver {
   /**
-   * The rights of a token; null while ACLs are off here or at the servers.
+   * Returns the token's authorizer, or null if ACLs are disabled on this agent or on the servers.
    * @throws CallError `ACL not found`, `Permission denied…`.
    */
   resolveToken(secret: string): Promise<Authorizer | null>;
-  /** The accessor of a token, to be named in logs; "" when it cannot be told. */
+  /** Returns the token's accessor ID for logging, or "" if it cannot be determined. */
   accessorOf(secret: string): Promise<string>;
 }
 
@@ -56,7 +58,7 @@ export function createRemoteResolver(options: {
   return new Resolver(options);
 }
 
-/** One kind of record, by secret or ID; null = there is none. */
+/** Caches one kind of record by secret or ID. A null value means that the record does not exist. */
 class Remembered<T> {
   readonly #clock: Clock;
   readonly #ttlMs: number;
@@ -67,7 +69,7 @@ class Remembered<T> {
     this.#ttlMs = ttlMs;
   }
 
-  /** However old; undefined = never seen. */
+  /** Returns the cached value even if it has expired, or undefined if there is no entry. */
   get(key: string): T | null | undefined {
     return this.#entries.get(boundedKey(key))?.value;
   }
@@ -103,10 +105,10 @@ class Resolver implements RemoteResolver {
   readonly #policies: Remembered<ACLPolicy>;
   readonly #authorizers: Authorizers;
   readonly #toldTemplates = new Set<string>();
-  /** Questions under way, by secret: all that come meanwhile share the answer. */
+  /** The fetches in flight, by secret. Concurrent callers share one fetch. */
   readonly #asking = new Map<string, Promise<void>>();
   #disabledUntilMs = Number.NEGATIVE_INFINITY;
-  /** Whether the last question was not answered. */
+  /** Whether the last request to the servers failed. */
   #isDown = false;
 
   constructor({ caller, datacenter, settings, clock, logger }: Parameters<typeof createRemoteResolver>[0]) {
@@ -142,7 +144,7 @@ class Resolver implements RemoteResolver {
   async accessorOf(secret: string): Promise<string> {
     if (!this.#settings.enabled || this.#isDisabled() || rootSecrets.has(secret)) return '';
     const token = secret === '' ? anonymousTokenSecret : secret;
-    // To name a token in a log is not worth an error of its own.
+    // The accessor ID is only needed for a log line, so errors are ignored.
     await this.#refresh(token).catch(() => undefined);
     return this.#tokens.get(token)?.AccessorID ?? '';
   }
@@ -175,18 +177,19 @@ class Resolver implements RemoteResolver {
     });
   }
 
-  /** Sees to it that all that a token's rights follow from is known, and fresh as far as servers answer. */
+  /** Ensures that the token, its roles and its policies are cached, and refreshes them if a server responds. */
   async #refresh(secret: string): Promise<void> {
     if (this.#isFresh(secret)) return;
     let asking = this.#asking.get(secret);
     if (asking === undefined) {
       asking = this.#ask(secret).finally(() => this.#asking.delete(secret));
       this.#asking.set(secret, asking);
-      // Whoever waits hears of a failure; nobody needs to.
+      // Callers that await the fetch receive its error. This handler covers a background refresh that has no such
+      // caller.
       asking.catch(() => undefined);
     }
     const { downPolicy } = this.#settings;
-    // While nobody answers, who is known need not wait for it to be seen again.
+    // While the servers are down, a cached token does not wait for another failing request.
     const mayBeOld = downPolicy === 'async-cache' || (downPolicy === 'extend-cache' && this.#isDown);
     if (mayBeOld && this.#isKnown(secret)) return;
     await asking;
@@ -238,7 +241,7 @@ class Resolver implements RemoteResolver {
         return (await this.#caller.call('ACL.PolicyResolve', { ...common, PolicyIDs })).Policies;
       });
     } catch (error) {
-      // Rights that were taken away are not to be had by what is remembered of them.
+      // Evict a rejected token, so that the cache cannot grant revoked permissions.
       if (isVerdict(error)) this.#tokens.forget(secret);
       if (textOf(error).includes(tokenNotFound().message)) this.#tokens.put(secret, null);
       throw error;
@@ -275,7 +278,10 @@ class Resolver implements RemoteResolver {
     }
   }
 
-  /** When no server answers, what is known stays true for another while, if all of it is known. @throws the error. */
+  /**
+   * Renews the TTL of the entries after a failed request, if the down policy allows it and all of them are cached.
+   * @throws the error otherwise.
+   */
   #extend<T>(error: unknown, remembered: Remembered<T>, keys: readonly string[]): void {
     if (!isVerdict(error) && !isDisabledText(error)) {
       if (!this.#isDown) this.#logger.error('Error resolving token', { error });
@@ -293,7 +299,7 @@ function textOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** What a server has said about the token, as opposed to saying nothing. */
+/** Returns whether a server rejected the token, as opposed to failing to respond. */
 function isVerdict(error: unknown): boolean {
   const text = textOf(error);
   return text.includes('ACL not found') || text.includes('Permission denied');

@@ -1,21 +1,21 @@
 import type { Clock } from '../../interfaces/index.ts';
 /**
- * From a token's secret to its authorizer: the rules of its policies, of its roles' policies, and of what service and
- * node identities stand for. The outcome is kept beside the token's record until the record, a policy or a role
- * changes, so a call costs two map look-ups.
+ * Resolves a token's secret to an authorizer that combines its policies, its roles' policies and its service and node
+ * identities. The result is cached per token record until the token, a policy or a role changes, so a call costs two
+ * map lookups.
  */
 import { type ACLToken, anonymousTokenSecret, CallError } from '../../model/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import type { Authorizer, DefaultPolicy } from './policy/authorizer.ts';
 import { Authorizers, type Grants } from './policy/grants.ts';
 
-/** Secrets that once stood for whole policies and must not be tokens. */
+/** The names of the legacy root policies, which must not be used as token secrets. */
 export const rootSecrets: ReadonlySet<string> = new Set(['allow', 'deny', 'manage']);
 
 export interface AclSettings {
   readonly enabled: boolean;
   readonly defaultPolicy: DefaultPolicy;
-  /** Listing keys takes the right to list (`acl.enable_key_list_policy`). */
+  /** Whether listing keys requires `key:list` (`acl.enable_key_list_policy`). */
   readonly keyListPolicy: boolean;
 }
 
@@ -24,32 +24,32 @@ export const aclSettingsOff: AclSettings = { enabled: false, defaultPolicy: 'all
 interface Resolved {
   readonly grantsIndex: number;
   readonly authorizer: Authorizer;
-  /** ms since 1970; infinite when the token does not expire. */
+  /** The expiry as Unix time in ms, or infinity if the token does not expire. */
   readonly expiresAtMs: number;
 }
 
-/** What the rights of tokens rest on at a time. */
+/** Identifies the state that token permissions currently depend on. */
 interface Edition {
   readonly number: number;
   readonly replacements: number;
   readonly tokensIndex: number;
   readonly grantsIndex: number;
-  /** When the time of the first token is over that was resolved since, ms since 1970. */
+  /** The earliest expiry of the tokens resolved in this generation, as Unix time in ms. */
   endsAtMs: number;
 }
 
-/** Says what tokens may that are kept in another datacenter. */
+/** Resolves tokens that are stored in another datacenter. */
 export interface TokensElsewhere {
-  /** Whether tokens are to be asked for there, and not looked up here. */
+  /** Whether tokens must be resolved remotely instead of in the local store. */
   readonly isAsked: () => boolean;
   /** @throws CallError `ACL not found`, `Permission denied…`. */
   resolveToken(secret: string): Promise<Authorizer | null>;
 }
 
-/** Tokens of another datacenter whose rights are at hand; at more, the oldest go. */
+/** The maximum number of cached results for remote tokens. The oldest are evicted first. */
 const learnedMax = 4096;
 
-/** @throws CallError nothing stands behind the secret, or not any more. */
+/** Creates the error for a token that does not exist or has expired. */
 export function tokenNotFound(): CallError {
   return new CallError('ACL not found');
 }
@@ -58,7 +58,7 @@ export function permissionDenied(): CallError {
   return new CallError('Permission denied');
 }
 
-/** When a token's time is over, ms since 1970; infinite when it has no end. */
+/** Returns a token's expiry as Unix time in ms, or infinity if it does not expire. */
 export function expiryMs({ ExpirationTime }: ACLToken): number {
   return ExpirationTime === null ? Number.POSITIVE_INFINITY : Date.parse(ExpirationTime);
 }
@@ -70,13 +70,13 @@ export function rootDenied(): CallError {
 export class AclResolver {
   readonly settings: AclSettings;
   readonly #store: StateStore;
-  /** By which long lists are narrowed in turns. */
+  /** The clock for filtering long lists in time slices. */
   readonly clock: Clock;
   readonly #resolved = new WeakMap<ACLToken, Resolved>();
   readonly #authorizers: Authorizers;
   readonly #grants: Grants;
   readonly #elsewhere: TokensElsewhere | undefined;
-  /** What was last said there of a token. */
+  /** The latest result of remote resolution for each token. */
   readonly #learned = new Map<string, Authorizer | CallError>();
   #editionOf: Edition = {
     number: 0,
@@ -91,7 +91,7 @@ export class AclResolver {
     readonly datacenter: string;
     readonly store: StateStore;
     readonly clock: Clock;
-    /** In a datacenter that is not the primary. */
+    /** Set only in a secondary datacenter. */
     readonly elsewhere?: TokensElsewhere;
   }) {
     this.settings = options.settings;
@@ -109,8 +109,8 @@ export class AclResolver {
   }
 
   /**
-   * Grows whenever a token may have other rights than before: tokens, policies or roles are others, or the time of one is
-   * over that has been resolved. Undefined while another datacenter says what tokens may.
+   * A counter that increases whenever a token's permissions may have changed: a token, policy or role was written, or a
+   * resolved token expired. It is undefined while tokens are resolved in another datacenter.
    */
   get edition(): number | undefined {
     if (this.#elsewhere?.isAsked() === true) return undefined;
@@ -133,8 +133,8 @@ export class AclResolver {
   }
 
   /**
-   * Sees to it that {@link resolve} can tell what a token may.
-   * @returns undefined when it can already.
+   * Fetches a remote token so that {@link resolve} can return its authorizer synchronously.
+   * @returns undefined if no fetch is needed.
    */
   learn(secret: string): Promise<void> | undefined {
     if (!this.settings.enabled || this.#elsewhere?.isAsked() !== true || rootSecrets.has(secret)) return undefined;
@@ -160,8 +160,8 @@ export class AclResolver {
   }
 
   /**
-   * @param secret "" stands for the anonymous token.
-   * @returns null when ACLs are off.
+   * @param secret the token's secret, or "" for the anonymous token.
+   * @returns null if ACLs are disabled.
    * @throws CallError `ACL not found`.
    */
   resolve(secret: string): Authorizer | null {
@@ -187,7 +187,7 @@ export class AclResolver {
     return resolved.authorizer;
   }
 
-  /** Whether the token's time is over: it is as if it were not there, also before it is reaped. */
+  /** Returns whether the token has expired. An expired token is treated as missing even before it is deleted. */
   isExpired(token: ACLToken): boolean {
     return expiryMs(token) <= this.clock.wallMs();
   }

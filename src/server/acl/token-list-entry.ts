@@ -1,12 +1,12 @@
 /**
- * A token as lists show it, made where it is read: as copies, 100,000 of them would add a quarter to what the heap holds,
- * and collecting garbage would hold up the event loop for long.
+ * A lazy view of a token for list responses. Copies of 100,000 tokens would grow the heap by a quarter and cause long
+ * garbage collection pauses.
  */
 import type { ACLTemplatedPolicy, ACLToken, ACLTokenListStub } from '../../model/index.ts';
 import { isLegacyToken, type StateStore } from '../../state/index.ts';
 
 export class ListedToken implements ACLTokenListStub {
-  /** Only of tokens that have it. */
+  /** Present only if the token has templated policies. */
   declare readonly TemplatedPolicies?: readonly ACLTemplatedPolicy[];
   readonly #token: ACLToken;
   readonly #acl: StateStore['acl'];

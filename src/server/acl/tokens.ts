@@ -1,4 +1,4 @@
-/** `ACL.Token*` and the bootstrap. */
+/** Handles `ACL.Token*` and the ACL bootstrap. */
 import { formatGoDuration } from '../../codec/index.ts';
 import { inTurns } from '../../interfaces/index.ts';
 import {
@@ -19,7 +19,7 @@ import { tokenNotFound } from './resolver.ts';
 import { ListedToken } from './token-list-entry.ts';
 
 const nsPerMs = 1_000_000;
-/** How long a token that expires must and may live, ns. */
+/** The minimum and maximum TTL of an expiring token, in ns. */
 export const tokenTtlNsMin = 60e9;
 export const tokenTtlNsMax = 24 * 3600e9;
 
@@ -32,12 +32,12 @@ type TokenCall =
   | 'ACL.TokenList';
 
 /**
- * Who has lost all management tokens writes the index that the refused bootstrap named into this file of the leader's
- * data directory: that takes access to the machine.
+ * An operator who has lost all management tokens can bootstrap again by writing the reset index from the bootstrap
+ * error to this file in the leader's data directory. This requires access to the machine.
  */
 const bootstrapResetFile = 'acl-bootstrap-reset';
 
-/** The index in the file; 0 when there is none. */
+/** Returns the index in the reset file, or 0 if there is none. */
 async function resetIndex({ files, logger }: AclEndpoint): Promise<number> {
   try {
     const text = await files?.read(bootstrapResetFile);
@@ -67,7 +67,7 @@ export function tokenHandlers(endpoint: AclEndpoint): Handlers<TokenCall> {
       if (ResetIndex !== done) {
         throw new CallError(`Invalid bootstrap reset index (specified ${ResetIndex}, reset index: ${done})`);
       }
-      // It is good for once, whatever comes of it.
+      // The reset file is valid for one attempt, whether or not it succeeds.
       await endpoint.files?.remove(bootstrapResetFile);
       const token = managementToken(endpoint, endpoint.random.uuid(), 'Bootstrap Token (Global Management)');
       await log.propose({ type: 'ACLBootstrap', request: { Token: token, ResetIndex } });
@@ -127,7 +127,7 @@ export function tokenHandlers(endpoint: AclEndpoint): Handlers<TokenCall> {
       if (token !== null && token.SecretID === request.Token) {
         throw new CallError("Deletion of the request's authorization token is not permitted");
       }
-      // Also one that has not come here yet.
+      // An unknown token may be a global token that has not been replicated yet.
       if (token?.Local !== true && !primary.isHere) return await primary.call('ACL.TokenDelete', request);
       if (token === null) return '';
       await log.propose({ type: 'ACLTokenDelete', request: { TokenIDs: [TokenID] } });
@@ -148,7 +148,7 @@ export function tokenHandlers(endpoint: AclEndpoint): Handlers<TokenCall> {
   };
 }
 
-/** Those that are asked for. Yields often: there may be 100,000. */
+/** Returns the tokens that match the request. Yields after each token, because there may be 100,000. */
 function* listed(
   { store, resolver }: AclEndpoint,
   tokens: Iterable<ACLToken>,
@@ -168,7 +168,7 @@ function* listed(
   return stubs;
 }
 
-/** A token with every right. */
+/** Creates a token with the global-management policy. */
 export function managementToken(endpoint: AclEndpoint, secret: string, description: string): ACLToken {
   const token: ACLToken = {
     ...emptyToken,
@@ -176,7 +176,7 @@ export function managementToken(endpoint: AclEndpoint, secret: string, descripti
     SecretID: secret,
     Description: description,
     Policies: [{ ID: globalManagementPolicyId, Name: '' }],
-    // So that the old API can show it as well.
+    // The type makes the token visible in the legacy API.
     Type: 'management',
     CreateTime: now(endpoint),
   };
@@ -187,17 +187,17 @@ export function now({ clock }: AclEndpoint): string {
   return new Date(clock.wallMs()).toISOString();
 }
 
-/** A token as it was written, with the names of its links. */
+/** Reads back a token after a write, with the names of its links filled in. */
 function stored({ store }: AclEndpoint, accessor: string): ACLToken {
   const token = store.acl.tokenByAccessor(accessor).result;
-  // Somebody may have deleted it since; the peer then answers with nothing at all.
+  // The token may have been deleted in the meantime. Consul returns an empty response in that case.
   if (token === null) throw tokenNotFound();
   return token;
 }
 
 /**
  * Creates or updates a token.
- * @throws CallError with the peer's text.
+ * @throws CallError with Consul's message.
  */
 export async function setToken(
   endpoint: AclEndpoint,
@@ -221,7 +221,7 @@ export async function setToken(
   return stored(endpoint, token.AccessorID);
 }
 
-/** Both IDs of a token share one space: neither may be what another token has in either place. */
+/** Validates or generates an ID. Accessor IDs and secret IDs share one namespace, so it must be unused as either. */
 function unusedId(endpoint: AclEndpoint, field: 'AccessorID' | 'SecretID', given: string): string {
   const { store, random } = endpoint;
   const taken = (id: string): boolean =>
@@ -240,7 +240,7 @@ function unusedId(endpoint: AclEndpoint, field: 'AccessorID' | 'SecretID', given
   return given;
 }
 
-/** @throws CallError, with the peer's words before the store's. */
+/** @throws CallError with Consul's prefix before the state store's message. */
 function findByAccessor({ store, resolver }: AclEndpoint, accessor: string): ACLToken | null {
   try {
     const token = store.acl.tokenByAccessor(accessor).result;

@@ -1,7 +1,6 @@
 /**
- * Enforcement: the one place where calls meet rights. The token is resolved once when the call begins and, because a
- * query may have waited for minutes, once more before its reply goes out. While ACLs are off nothing of this is in the
- * way of a call.
+ * Enforces ACLs on RPC handlers. The token is resolved when the call begins and again before the response is sent,
+ * because a blocking query may have waited for minutes. If ACLs are disabled, the handlers are not wrapped.
  */
 import type { CallName, CallReply, CallRequest } from '../../../model/index.ts';
 import { callKinds, waits } from '../../../rpc/index.ts';
@@ -11,7 +10,7 @@ import type { Authorizer } from '../policy/authorizer.ts';
 import { type AclResolver, permissionDenied } from '../resolver.ts';
 import { type Caller, type Guard, guards, openCalls } from './guards.ts';
 
-/** @returns `handlers` as they are while ACLs are off, else each behind its guard. */
+/** Wraps each handler in its guard. Returns `handlers` unchanged if ACLs are disabled. */
 export function enforced(
   handlers: Handlers,
   parts: { readonly resolver: AclResolver; readonly store: StateStore },
@@ -43,7 +42,7 @@ function guarded<M extends CallName>(
     if (learning !== undefined) await learning;
     let caller = callerOf(request);
     const allowed = guard.allows?.(caller, request);
-    // Nearly all know at once; their calls are not held up.
+    // Nearly all guards are synchronous, and their calls skip the `await`.
     if ((typeof allowed === 'object' ? await allowed : allowed) === false) throw permissionDenied();
     const reply = guard.instead?.(caller, request);
     if (reply !== undefined) return reply;

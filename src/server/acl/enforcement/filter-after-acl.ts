@@ -1,6 +1,6 @@
 /**
  * Evaluates `?filter=` after ACLs have removed what the token may not read. In the other order, a match on a nested
- * record or an exhausted regular expression budget tells the caller about the content of hidden records.
+ * record or an exhausted regular expression budget would reveal the content of hidden records.
  */
 import {
   type CallName,

@@ -1,5 +1,5 @@
 import { selecting } from '../../../interfaces/index.ts';
-/** Which records a caller may see: one predicate per kind of record. */
+/** Predicates that decide which records a caller may read, one for each kind of record. */
 import type { ByteString } from '../../../lib/index.ts';
 import {
   type CheckServiceNode,
@@ -31,7 +31,7 @@ export const seesServiceNode: Sees<ServiceNode> = (authorizer) => (row) =>
 export const seesInstance: Sees<CheckServiceNode> = (authorizer) => (row) =>
   authorizer.may('node:read', row.Node.Node) && authorizer.may('service:read', row.Service.Service);
 
-/** Checks of the node are seen with the node. */
+/** A node check requires only read access to the node. */
 export const seesCheck: Sees<HealthCheck> = (authorizer) => (check) =>
   authorizer.may('node:read', check.Node) &&
   (check.ServiceName === '' || authorizer.may('service:read', check.ServiceName));
@@ -40,7 +40,7 @@ export const seesEntry: Sees<DirEntry> = (authorizer) => (entry) => authorizer.m
 
 export const seesKey: Sees<ByteString> = (authorizer) => (key) => authorizer.may('key:read', key);
 
-/** A service behind a gateway. */
+/** Applies to a service that is linked to a gateway. */
 export const seesLink: Sees<GatewayService> =
   (authorizer) =>
   ({ Service }) =>
@@ -49,27 +49,27 @@ export const seesLink: Sees<GatewayService> =
 export const seesSession: Sees<{ readonly Node: string }> = (authorizer) => (session) =>
   authorizer.may('session:read', session.Node);
 
-/** Both ends may see what is said about them. */
+/** Read access to either the source or the destination is sufficient. */
 export const seesIntention: Sees<Intention> = (authorizer) => (intention) =>
   authorizer.may('intention:read', intention.SourceName) || authorizer.may('intention:read', intention.DestinationName);
 
-/** What is meant for all proxies is no secret. */
+/** Every token may read `proxy-defaults`, because it applies to all proxies. */
 export const seesConfigEntry: Sees<ConfigEntry> = (authorizer) => (entry) =>
   entry.Kind === 'proxy-defaults' || authorizer.may('service:read', entry.Name);
 
-/** What a query is guarded by; null = knowing its ID is enough. */
+/** Returns the name that ACL rules are matched against, or null if the query's ID alone grants access. */
 export function queryName({ Name, Template }: PreparedQuery): string | null {
   return Name === '' && Template.Type === '' ? null : Name;
 }
 
-/** Queries without a name are for managers: others do not need a list to know their IDs. */
+/** Only tokens with `acl:write` may list unnamed queries, because a query's ID grants access to it. */
 export const seesQuery: Sees<PreparedQuery> = (authorizer) => (query) => {
   if (authorizer.maySingle('acl:write')) return true;
   const name = queryName(query);
   return name !== null && authorizer.may('query:read', name);
 };
 
-/** A query's token is a secret for all but managers. */
+/** Redacts the query's token unless the caller has `acl:write`. */
 export function withoutToken(authorizer: Authorizer, query: PreparedQuery): PreparedQuery {
   if (query.Token === '' || authorizer.maySingle('acl:write')) return query;
   return { ...query, Token: hiddenQueryToken };
@@ -82,14 +82,14 @@ export const seesTxnResult: Sees<TxnResult> = (authorizer) => (result) => {
   return seesCheck(authorizer)(result.Check);
 };
 
-/** Nodes that may be seen, with what may be seen on them. */
+/** Filters a node dump down to the readable nodes and their readable services and checks. */
 export function* narrowingDump(
   authorizer: Authorizer,
   dump: readonly NodeInfo[],
 ): Generator<void, readonly NodeInfo[]> {
   const visible: NodeInfo[] = [];
   for (const info of yield* authorizer.keeping(dump, seesNode(authorizer))) {
-    // Not kept: a table with the lists of 100,000 nodes holds the event loop for 40 ms when it grows.
+    // These results are not cached: resizing a map with the lists of 100,000 nodes blocks the event loop for 40 ms.
     const Services = yield* selecting(info.Services, seesService(authorizer));
     const Checks = yield* selecting(info.Checks, seesCheck(authorizer));
     const isWhole = Services.length === info.Services.length && Checks.length === info.Checks.length;

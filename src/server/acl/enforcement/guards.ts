@@ -1,7 +1,5 @@
 import { inTurns, selecting } from '../../../interfaces/index.ts';
-/**
- * What each named call takes, and what of its reply the caller may see: one entry a call.
- */
+/** Defines one guard per RPC method. A guard checks the caller's permissions and filters the response. */
 import { type ByteString } from '../../../lib/index.ts';
 import {
   type ByName,
@@ -42,24 +40,26 @@ import {
   withoutToken,
 } from './filters.ts';
 
-/** What a guard decides with. */
+/** The context in which a guard decides. */
 export interface Caller {
-  /** The caller's rights. */
   readonly authorizer: Authorizer;
   readonly store: StateStore;
   readonly resolver: AclResolver;
 }
 
 export interface Guard<M extends CallName> {
-  /** Calls that are open to all, so that their token need not be good either. */
+  /** Returns true if the request is public, in which case its token is not validated. */
   readonly isOpen?: (request: CallRequest<M>) => boolean;
-  /** Whether the call may be made; refused with `Permission denied`. @throws CallError with another text. */
+  /**
+   * Returns whether the call is allowed. If not, it fails with `Permission denied`.
+   * @throws CallError to fail with a different message.
+   */
   readonly allows?: (caller: Caller, request: CallRequest<M>) => boolean | Promise<boolean>;
-  /** A reply in place of the call's. */
+  /** Returns a response to send instead of running the handler. */
   readonly instead?: (caller: Caller, request: CallRequest<M>) => CallReply<M> | undefined;
-  /** The request as it is to be answered before the reply is narrowed. */
+  /** Rewrites the request before the handler runs. */
   readonly rewrite?: (request: CallRequest<M>) => CallRequest<M>;
-  /** The reply without what the caller may not see. */
+  /** Removes the records that the caller may not read from the response. */
   readonly narrow?: (
     caller: Caller,
     reply: CallReply<M>,
@@ -67,10 +67,10 @@ export interface Guard<M extends CallName> {
   ) => CallReply<M> | Promise<CallReply<M>>;
 }
 
-/** Every call has an entry: one that is forgotten does not compile. */
+/** The type requires a guard for every method, so a missing guard is a compile error. */
 export type Guards = { readonly [M in CallName]: Guard<M> };
 
-/** Everybody may, or the handler looks at the token itself. */
+/** The guard of a method that is public or whose handler checks the token itself. */
 const open = {};
 
 const aclRead = { allows: ({ authorizer }: Caller): boolean => authorizer.maySingle('acl:read') };
@@ -79,7 +79,7 @@ const aclWrite = { allows: ({ authorizer }: Caller): boolean => authorizer.maySi
 const operatorRead = { allows: ({ authorizer }: Caller): boolean => authorizer.maySingle('operator:read') };
 const operatorWrite = { allows: ({ authorizer }: Caller): boolean => authorizer.maySingle('operator:write') };
 
-/** Those of a list that the caller may see, in turns with others when it is long. */
+/** Returns the rows that the caller may read. A long list is filtered in time slices. */
 const seenBy = <T>({ authorizer, resolver }: Caller, rows: readonly T[], sees: Sees<T>) =>
   inTurns(resolver.clock, authorizer.keeping(rows, sees(authorizer)));
 
@@ -170,7 +170,7 @@ export const guards: Guards = {
   },
   'KVS.ListKeys': {
     allows: (caller, { Prefix }) => mayListKeys(caller, Prefix),
-    // What may be seen is decided key by key, so the keys are cut afterwards.
+    // Permissions apply to full keys, so the keys are truncated at the separator after filtering.
     rewrite: (request) => ({ ...request, Seperator: '' }),
     narrow: async (caller, reply, { Prefix, Seperator }) => {
       const kept = await seenBy(caller, reply.Keys ?? [], seesKey);
@@ -183,7 +183,7 @@ export const guards: Guards = {
       const { authorizer, store } = caller;
       if (Op === 'create') return mayWriteOnNode(caller, 'session:write', Session.Node ?? '');
       const found = Session.ID ? store.session(Session.ID).result : null;
-      // There is nothing to keep from anybody.
+      // A session that does not exist needs no protection.
       return found === null || authorizer.mayIgnoringCase('session:write', found[0].Node);
     },
   },
@@ -250,7 +250,7 @@ export const guards: Guards = {
   },
   'PreparedQuery.Execute': {
     narrow: async ({ authorizer, resolver, store }, reply, { QueryIDOrName, Agent }) => {
-      // A query with a token of its own sees with that token's eyes.
+      // If the query has its own token, the results are filtered with that token.
       const token = store.queries.resolve(QueryIDOrName, Agent.Segment ?? '')?.Token ?? '';
       await resolver.learn(token);
       const eyes = token === '' ? authorizer : (resolver.resolve(token) ?? authorizer);
@@ -333,7 +333,8 @@ export const guards: Guards = {
   'Internal.ServiceDump': {
     narrow: async (caller, reply) => ({ ...reply, Nodes: await seenBy(caller, reply.Nodes, seesInstance) }),
   },
-  // A line says something of every instance and node: who may not see all of them asks for the records.
+  // A summary aggregates all instances and nodes. A caller that may not read all of them must request the individual
+  // records.
   'Internal.Summary': {
     allows: ({ authorizer }) => authorizer.mayAll('service:read') && authorizer.mayAll('node:read'),
   },
@@ -378,7 +379,7 @@ export const guards: Guards = {
   'Internal.EventFire': { allows: ({ authorizer }, { Name }) => authorizer.may('event:write', Name) },
   'ACL.BootstrapTokens': open,
   'ACL.TokenRead': {
-    // Who knows a secret needs no other right to read what it stands for.
+    // A caller that has a token's secret may read that token without any other permission.
     isOpen: ({ TokenIDType }) => TokenIDType === 'secret',
     ...aclRead,
     narrow: ({ authorizer }, reply) =>
@@ -415,7 +416,7 @@ export const guards: Guards = {
   'ACL.List': aclWrite,
 };
 
-/** Calls that need no valid token at all: guarded by nothing, and unknown tokens do not matter. */
+/** The methods that have no ACL check and accept unknown tokens. */
 export const openCalls: ReadonlySet<CallName> = new Set(
   (Object.keys(guards) as CallName[]).filter((name) => guards[name] === open),
 );
@@ -428,7 +429,7 @@ function mayListKeys({ authorizer, resolver }: Caller, prefix: ByteString): bool
   return !resolver.settings.keyListPolicy || authorizer.may('key:list', prefix);
 }
 
-/** Those of a map that are seen, in its order. */
+/** Returns the map entries that satisfy the predicate, in their original order. */
 function* narrowingNames<T>(
   all: ByName<T>,
   sees: (entry: readonly [string, T]) => boolean,
@@ -462,7 +463,7 @@ function txnErrors(
   );
 }
 
-/** Decides the operations outside the catalog. Reads are narrowed afterwards. */
+/** Authorizes the operations outside the catalog. The results of reads are filtered afterwards. */
 function mayTxnOp({ authorizer, store }: Caller, op: TxnOp): boolean {
   if (op.KV) {
     const { Verb, DirEnt } = op.KV;

@@ -1,21 +1,26 @@
-/** What auth methods have in common: they check who logs in, and say what binding rules may be about. */
+/**
+ * The interface of all auth methods. A validator verifies a login and provides the fields that binding rules can use.
+ */
 import type { FilterFields } from '../../../codec/index.ts';
 
-/** What a login is known by. */
+/** The verified identity of a login. */
 export interface Identity {
-  /** What selectors of binding rules look at, by the fields of the validator. */
+  /** The values that binding rule selectors are evaluated against. They follow the validator's `fields`. */
   readonly selectable: Readonly<Record<string, unknown>>;
-  /** What their names may be made of. */
+  /** The variables that can be interpolated into bind names. */
   readonly variables: Readonly<Record<string, string>>;
 }
 
-/** Checks logins of one auth method. */
+/** Validates the logins of one auth method. */
 export interface Validator {
   readonly fields: FilterFields;
-  /** Names of the variables that every identity has. */
+  /** The names of the variables that every identity has. */
   readonly variables: readonly string[];
-  /** What takes asking others, done when a method is set. @throws CallError the configuration does not work. */
+  /**
+   * Runs the configuration checks that need network requests. It is called when an auth method is written.
+   * @throws CallError if the configuration does not work.
+   */
   check(): Promise<void>;
-  /** @throws CallError who logs in is not who he says. */
+  /** @throws CallError if the bearer token is invalid. */
   validate(bearer: string, nowMs: number): Promise<Identity>;
 }

@@ -1,6 +1,6 @@
 /**
- * `ACL.AuthMethod*`, `ACL.BindingRule*`, `ACL.Login`, `ACL.Logout`: tokens for who can prove an identity that somebody
- * else vouches for. Rules say which identities become which service, node or role.
+ * Handles `ACL.AuthMethod*`, `ACL.BindingRule*`, `ACL.Login` and `ACL.Logout`. A login exchanges a credential from an
+ * external identity provider for an ACL token. Binding rules map the identity to services, nodes or roles.
  */
 import {
   compileFilter,
@@ -42,7 +42,7 @@ const validatorTypes: Readonly<Record<string, (config: ACLAuthMethod['Config'], 
 
 const validators = new WeakMap<ACLAuthMethod, Validator>();
 
-/** Keys are parsed once for each version of the method. */
+/** Returns a cached validator, so that keys are parsed once for each version of the method. */
 function validatorOf(endpoint: AclEndpoint, method: ACLAuthMethod): Validator {
   let validator = validators.get(method);
   if (validator === undefined) {
@@ -207,12 +207,12 @@ function validatedRule(endpoint: AclEndpoint, wanted: ACLBindingRule): ACLBindin
   if (valid === undefined) throw new CallError(`Invalid Binding Rule: unknown BindType "${rule.BindType}"`);
   let example: string;
   try {
-    // With "fake" for every name, as the peer tries it.
+    // Like Consul, test the bind name with "fake" as the value of every variable.
     example = boundName(rule, Object.fromEntries(validator.variables.map((name) => [name, 'fake'])));
   } catch (error) {
     if (!(error instanceof HilError)) throw error;
     const unknown = /^unknown variable accessed: (.*)$/.exec(error.message)?.[1];
-    // The peer says where it stands: line, column.
+    // Consul's message includes the line and column.
     const place = unknown === undefined ? '' : `1:${rule.BindName.indexOf(unknown) + 1}: `;
     throw new CallError(`Invalid Binding Rule: invalid BindName: ${place}${error.message}`, { cause: error });
   }
@@ -226,7 +226,10 @@ const bindNames: Readonly<Record<string, (name: string) => boolean>> = {
   role: isRoleName,
 };
 
-/** Whether a rule is about an identity; undefined when it is about all. @throws FilterError */
+/**
+ * Compiles a binding rule's selector. Returns undefined for an empty selector, which matches every identity.
+ * @throws FilterError
+ */
 function selectorOf(selector: string, { fields }: Validator): Filter | undefined {
   return selector === '' ? undefined : compileFilter(selector, fields);
 }
@@ -270,7 +273,7 @@ export function loginHandlers(endpoint: AclEndpoint): Handlers<'ACL.Login' | 'AC
       const token = request.Token ? store.acl.tokenRecord(request.Token) : undefined;
       if (token === undefined || resolver.isExpired(token)) throw tokenNotFound();
       if (token.AuthMethod === '') throw permissionDenied();
-      // It was had by a login there.
+      // A global token comes from a login in the primary datacenter.
       if (!token.Local && !primary.isHere) return await primary.call('ACL.Logout', request);
       await log.propose({ type: 'ACLTokenDelete', request: { TokenIDs: [token.AccessorID] } });
       return true;
@@ -282,7 +285,10 @@ function metaText(meta: Readonly<Record<string, string>>): string {
   return encodeGoJson(new Map(Object.entries(meta)));
 }
 
-/** What an identity is bound to. @throws CallError when that is nothing. */
+/**
+ * Returns the service identities, node identities and roles that the binding rules grant to an identity.
+ * @throws CallError if they grant nothing.
+ */
 function bindings(
   { store, datacenter }: AclEndpoint,
   method: ACLAuthMethod,

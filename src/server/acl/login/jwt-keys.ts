@@ -1,8 +1,8 @@
 /**
- * Whether a login token is signed by a key that counts. The keys are given in the configuration, or fetched from who
- * issues the tokens. The issuer changes its keys at will, so fetched ones are fetched again when they are old, and when
- * none of them fits a token; not more often than every few seconds, or anybody could have us ask without end. Which key
- * fits, and whether it has signed, is for `jose` to say: it is loaded with the first login.
+ * Verifies the signature of a login token against trusted keys, which are configured or fetched from the issuer. The
+ * issuer can rotate its keys at any time, so they are fetched again when they are stale or when none matches a token.
+ * Fetches are at least a few seconds apart, so that unauthenticated callers cannot trigger unlimited requests. `jose`
+ * selects the key and verifies the signature, and is loaded lazily on the first login.
  */
 import type { KeyObject } from 'node:crypto';
 import type { CompactVerifyGetKey, JWK } from 'jose';
@@ -11,25 +11,31 @@ import type { Clock, HttpClient } from '../../../interfaces/index.ts';
 import { CallError } from '../../../model/index.ts';
 import { invalidMethod, type JwtAlgorithm, type KeyOrigin } from './jwt-settings.ts';
 
-/** Longest answer to a request for keys, ms. */
+/** The timeout of a request for keys, in ms. */
 const fetchTimeoutMs = 10_000;
-/** Keys are used for so long without asking again, ms. */
+/** How long fetched keys are cached, in ms. */
 const keysMaxAgeMs = 3_600_000;
-/** Shortest time between two requests for the same keys, ms. */
+/** The minimum time between two requests for the same keys, in ms. */
 const refetchMinMs = 5_000;
-/** Keys taken from one list; issuers have two or three. */
+/** The maximum number of keys read from one key set. Issuers typically have two or three. */
 const keysMax = 64;
 
-/** What keys are fetched with. */
+/** The dependencies for fetching keys. */
 export interface KeyFetching {
   readonly clock: Clock;
   readonly http: HttpClient;
 }
 
 export interface KeySource {
-  /** Whether the keys can be had, asked when a method is set. @throws CallError */
+  /**
+   * Checks that the key source is reachable. It is called when an auth method is written.
+   * @throws CallError
+   */
   check(): Promise<void>;
-  /** What a token says (RFC 7515, compact form), or null when no key that counts has signed it. @throws CallError */
+  /**
+   * Returns the payload of a token (RFC 7515, compact form), or null if no trusted key has signed it.
+   * @throws CallError
+   */
   verified(token: string, algorithms: readonly JwtAlgorithm[]): Promise<Uint8Array | null>;
 }
 
@@ -54,7 +60,7 @@ export function keySource(origin: KeyOrigin, fetching: KeyFetching): KeySource {
   };
 }
 
-/** Keys of the configuration have no names: whatever key a token names, each of them will do. */
+/** Builds a key set that ignores the token's key ID, because configured keys have no IDs. */
 async function namelessKeys(keys: readonly KeyObject[]): Promise<CompactVerifyGetKey> {
   const { createLocalJWKSet } = await import('jose');
   const set = createLocalJWKSet({ keys: keys.map((key) => key.export({ format: 'jwk' }) as JWK) });
@@ -72,7 +78,7 @@ async function payloadOf(
     return (await compactVerify(token, keys, options)).payload;
   } catch (error) {
     if (error instanceof errors.JWKSMultipleMatchingKeys) {
-      // The token does not name its key: each that fits is tried.
+      // The token does not identify its key, so each matching key is tried.
       for await (const key of error) {
         const signed = await compactVerify(token, key, options).catch(() => null);
         if (signed !== null) return signed.payload;
@@ -80,7 +86,7 @@ async function payloadOf(
       return null;
     }
     if (error instanceof errors.JOSEError || error instanceof DOMException) return null;
-    // A key that is too weak to prove anything.
+    // `jose` throws a TypeError for a key that is too weak.
     if (error instanceof TypeError) throw new CallError(`cannot check the signature: ${error.message}`);
     throw error;
   }
@@ -100,7 +106,7 @@ class FetchedKeys {
   readonly #fetch: () => Promise<CompactVerifyGetKey>;
   #keys: CompactVerifyGetKey | null = null;
   #fetchedMs = 0;
-  /** All who wait meanwhile wait for the same answer. */
+  /** The fetch in flight, which concurrent callers share. */
   #underWay: Promise<CompactVerifyGetKey> | null = null;
 
   constructor(clock: Clock, fetch: () => Promise<CompactVerifyGetKey>) {
@@ -141,7 +147,7 @@ async function fetchKeys(url: string, get: (url: string) => Promise<string>): Pr
   return createLocalJWKSet({ keys: given.slice(0, keysMax) as JWK[] });
 }
 
-/** Where an OpenID provider has its keys (OpenID Connect Discovery 1.0 §4). */
+/** Returns the key set URL of an OpenID provider (OpenID Connect Discovery 1.0 §4). */
 async function discover(issuer: string, get: (url: string) => Promise<string>): Promise<string> {
   let text: string;
   try {

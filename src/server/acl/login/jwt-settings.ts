@@ -1,14 +1,14 @@
 /**
- * The configuration of auth methods of type `jwt`, read as freely as the peer reads it and refused in its words: where
- * public keys come from, what a token must be like, which claims are taken over.
+ * Parses the configuration of `jwt` auth methods: the source of the public keys, the requirements on a token and the
+ * claim mappings. The parser is as lenient as Consul's and uses the same error messages.
  */
 import { createPublicKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { GoDurationError, parseGoDuration } from '../../../codec/index.ts';
 import { CallError } from '../../../model/index.ts';
 
-/** Added to a token without an end, and taken from one without a beginning, seconds. */
+/** The leeway used to derive a missing `exp` or `nbf` claim from the token's other times, in seconds. */
 const leewaySecondsDefault = 150;
-/** How far the clocks of issuer and server may differ, seconds. */
+/** The allowed clock skew between the issuer and the server, in seconds. */
 const skewSecondsDefault = 60;
 
 /** Shorter RSA keys can be broken (RFC 7518 §3.3). */
@@ -16,22 +16,22 @@ const rsaBitsMin = 2048;
 /** Parsing a key takes about half a millisecond, and a login may try every key. Providers use a few. */
 const publicKeysMax = 64;
 
-/** Where public keys come from. `ca`: PEM of the authorities of that server, "" for the system's. */
+/** The source of the public keys. `ca` holds the PEM certificates to trust for the URL, or "" for the system's CAs. */
 export type KeyOrigin =
   | { readonly kind: 'keys'; readonly keys: readonly KeyObject[] }
-  /** A list of keys (RFC 7517) at a URL. */
+  /** A JSON Web Key Set (RFC 7517) at a URL. */
   | { readonly kind: 'jwks'; readonly url: string; readonly ca: string }
-  /** An OpenID provider, whose description says where its keys are. */
+  /** An OpenID provider, whose discovery document contains the URL of its keys. */
   | { readonly kind: 'oidc'; readonly url: string; readonly ca: string };
 
 export interface JwtSettings {
   readonly origin: KeyOrigin;
-  /** Names of {@link jwtAlgorithmNames}; empty for the usual ones of the origin. */
+  /** A subset of {@link jwtAlgorithmNames}. If it is empty, the defaults for the key source apply. */
   readonly algorithms: readonly JwtAlgorithm[];
-  /** "" = any. */
+  /** The required issuer, or "" to accept any. */
   readonly issuer: string;
   readonly audiences: readonly string[];
-  /** Claim, or JSON pointer to one → name it is known by. */
+  /** Maps a claim name or JSON pointer to the name that binding rules use. */
   readonly claims: Readonly<Record<string, string>>;
   readonly listClaims: Readonly<Record<string, string>>;
   readonly expirationLeewaySeconds: number;
@@ -39,7 +39,7 @@ export interface JwtSettings {
   readonly skewSeconds: number;
 }
 
-/** Signatures with a public key only: with a shared secret whoever can check could also sign. */
+/** Only asymmetric algorithms are supported, because a shared secret would let every verifier sign tokens. */
 export const jwtAlgorithmNames = [
   'RS256',
   'RS384',
@@ -70,7 +70,7 @@ const names = [
 ] as const;
 type Name = (typeof names)[number];
 
-/** @throws CallError what is wrong with the configuration. */
+/** @throws CallError if the configuration is invalid. */
 export function readJwtSettings(config: Readonly<Record<string, unknown>> | null): JwtSettings {
   const reader = new Reader(config ?? {});
   const pems = reader.strings('JWTValidationPubKeys');
@@ -146,7 +146,7 @@ class Reader {
     return this.#text(name, this.#value(name) ?? '');
   }
 
-  /** One text stands for a list of it. */
+  /** A single string is read as a list with one element. */
   strings(name: Name): readonly string[] {
     const value = this.#value(name) ?? [];
     return Array.isArray(value) ? value.map((item, i) => this.#text(`${name}[${i}]`, item)) : [this.#text(name, value)];
@@ -161,7 +161,10 @@ class Reader {
     return Object.fromEntries(Object.entries(value).map(([claim, to]) => [claim, this.#text(`${name}[${claim}]`, to)]));
   }
 
-  /** Seconds, of a duration as text or nanoseconds: 0 stands for the default, less for none. */
+  /**
+   * Converts a duration string or a number of nanoseconds to seconds. Zero selects the default, and a negative value
+   * disables the leeway.
+   */
   leeway(name: Name, defaultSeconds: number): number {
     const value = this.#value(name) ?? 0;
     try {
@@ -213,7 +216,7 @@ function publicKey(pem: string, position: number): KeyObject {
   try {
     key = createPublicKey(pem);
   } catch {
-    // Told below.
+    // The error is reported below.
   }
   if (key === undefined || !['rsa', 'ec', 'ed25519'].includes(key.asymmetricKeyType ?? '')) {
     throw refuse('data does not contain any valid RSA, ECDSA, or ED25519 public keys');

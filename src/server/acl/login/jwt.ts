@@ -1,7 +1,8 @@
 /**
- * Auth methods of type `jwt`: a signed token of somebody else's says who logs in. The signature is checked with public
- * keys that the method's configuration gives or names a place for; then issuer, audience and times; then claims become
- * values and lists that binding rules can use. The texts are the peer's, which tell the library at fault.
+ * Implements `jwt` auth methods, where a token signed by an external issuer identifies the caller. The validator
+ * verifies the signature with the configured or fetched public keys, then checks the issuer, audience and times, and
+ * then maps claims to values and lists for binding rules. Error messages match Consul's, including the names of its Go
+ * libraries.
  */
 import { CallError } from '../../../model/index.ts';
 import type { Identity, Validator } from './auth-method-validator.ts';
@@ -9,12 +10,12 @@ import { type KeyFetching, type KeySource, keySource } from './jwt-keys.ts';
 import { type JwtAlgorithm, jwtAlgorithmNames, type JwtSettings, readJwtSettings } from './jwt-settings.ts';
 import { type Claims, claimsOf, parseSignedToken } from './signed-token.ts';
 
-/** How much before its `nbf` a token of an OpenID provider is good, seconds. */
+/** How long before its `nbf` time an OpenID provider's token is accepted, in seconds. */
 const providerNotBeforeLeewaySeconds = 60;
-/** What OpenID providers sign with unless the method says otherwise. */
+/** The default signature algorithms for OpenID providers. */
 const providerAlgorithms: readonly JwtAlgorithm[] = ['RS256'];
 
-/** @throws CallError what is wrong with the configuration. */
+/** @throws CallError if the configuration is invalid. */
 export function jwtValidator(config: Readonly<Record<string, unknown>> | null, fetching: KeyFetching): Validator {
   const settings = readJwtSettings(config);
   const source = keySource(settings.origin, fetching);
@@ -58,7 +59,7 @@ async function verifiedClaims(
   }
 }
 
-/** A provider's token is looked at as an OpenID token (OpenID Connect Core 1.0 §3.1.3.7), without its audience. */
+/** Validates the token as an OpenID ID token (OpenID Connect Core 1.0 §3.1.3.7), except for its audience. */
 async function verifiedByProvider(
   settings: JwtSettings,
   source: KeySource,
@@ -112,13 +113,13 @@ function checkClaims(settings: JwtSettings, claims: Claims, nowSeconds: number):
   if (issuer !== '' && claims['iss'] !== issuer) throw invalid('invalid issuer claim (iss)');
   if (nowSeconds + skewSeconds < notBefore) throw invalid('token not valid yet (nbf)');
   if (nowSeconds - skewSeconds > expires) throw invalid('token is expired (exp)');
-  // Sic.
+  // The typo "validation field" is in Consul's message too.
   if (nowSeconds + skewSeconds < issuedAt) {
     throw refuse('square/go-jose/jwt: validation field, token issued in the future (iat)');
   }
   const audience = claims['aud'];
   const told: readonly unknown[] = audience === undefined ? [] : Array.isArray(audience) ? audience : [audience];
-  // Providers put the program that asked for the token there; that is fine unless something is bound.
+  // OpenID providers set the audience to the requesting client, which is accepted if no audiences are bound.
   if (audiences.length === 0 && told.length > 0 && settings.origin.kind !== 'oidc') {
     throw refuse('audience claim found in JWT but no audiences are bound');
   }
@@ -127,7 +128,10 @@ function checkClaims(settings: JwtSettings, claims: Claims, nowSeconds: number):
   }
 }
 
-/** Selectors see the claims that are there; names of bindings can use every mapped one, empty where it is not. */
+/**
+ * Selectors receive only the claims that are present. Bind names can use every mapped claim, and a missing claim is
+ * empty.
+ */
 function identityOf(settings: JwtSettings, claims: Claims): Identity {
   const taken = <T>(mappings: Readonly<Record<string, string>>, read: (source: string, value: unknown) => T) =>
     Object.entries(mappings).flatMap(([source, target]): readonly [name: string, value: T][] => {
@@ -142,7 +146,7 @@ function identityOf(settings: JwtSettings, claims: Claims): Identity {
   const lists = taken<readonly string[]>(settings.listClaims, (source, value) =>
     (Array.isArray(value) ? (value as unknown[]) : [value]).flatMap((item) => {
       const text = scalarText(item);
-      // An empty string is no list element; otherwise it would satisfy the selector `is not empty`.
+      // Empty strings are dropped, because they would satisfy the selector `is not empty`.
       if (text === '') return [];
       if (text !== undefined) return text;
       throw new CallError(
@@ -161,7 +165,7 @@ function variable(name: string): string {
   return `value.${name}`;
 }
 
-/** A claim by its name, or by a JSON pointer into it. */
+/** Looks up a claim by name or by JSON pointer. */
 function claimOf(claims: Claims, source: string): unknown {
   if (!source.startsWith('/')) return Object.hasOwn(claims, source) ? claims[source] : undefined;
   let value: unknown = claims;
@@ -182,12 +186,12 @@ function goType(value: unknown): string {
   return Array.isArray(value) ? '[]interface {}' : 'map[string]interface {}';
 }
 
-/** Roughly what Go prints of it. */
+/** Approximates how Go formats the value. */
 function goValue(value: unknown): string {
   return Array.isArray(value) ? JSON.stringify(value) : `map[${Object.keys(value ?? {}).join(' ')}]`;
 }
 
-/** Go's text of a moment; the beginning of its calendar for none. */
+/** Formats a time as Go does. A missing time is Go's zero time. */
 function goTime(unixSeconds: number | undefined): string {
   const limit = 8.64e12;
   if (unixSeconds === undefined || Math.abs(unixSeconds) > limit) return '0001-01-01 00:00:00 +0000 UTC';

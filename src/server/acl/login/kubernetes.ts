@@ -1,6 +1,6 @@
 /**
- * Auth methods of type `kubernetes`: a container shows the token of its service account, and the cluster's API says
- * whether it is good and whose it is. An annotation of the account may name another service.
+ * Implements `kubernetes` auth methods. A container presents its service account token, and the Kubernetes API
+ * validates the token and returns its account. An annotation on the account can override the service name.
  */
 import { X509Certificate } from 'node:crypto';
 import { GoJsonError, parseGoJson } from '../../../codec/index.ts';
@@ -11,21 +11,21 @@ import type { Identity, Validator } from './auth-method-validator.ts';
 import { invalidMethod } from './jwt-settings.ts';
 import { parseSignedToken } from './signed-token.ts';
 
-/** Longest answer of the cluster's API, ms. */
+/** The timeout of a request to the Kubernetes API, in ms. */
 const answerTimeoutMs = 10_000;
-/** Annotation of a service account: the name that counts in place of its own. */
+/** The service account annotation that overrides the account's name. */
 const nameAnnotation = 'consul.hashicorp.com/service-name';
 const settingNames = ['Host', 'CACert', 'ServiceAccountJWT'] as const;
 
 interface KubernetesSettings {
   readonly host: string;
-  /** PEM. */
+  /** The CA certificate of the API server, in PEM format. */
   readonly ca: string;
-  /** Of an account that may ask about tokens and read accounts. */
+  /** The token of a service account that may review tokens and read service accounts. */
   readonly token: string;
 }
 
-/** @throws CallError what is wrong with the configuration. */
+/** @throws CallError if the configuration is invalid. */
 export function kubernetesValidator(
   config: Readonly<Record<string, unknown>> | null,
   parts: { readonly clock: Clock; readonly http: HttpClient },
@@ -89,7 +89,10 @@ function readSettings(config: Readonly<Record<string, unknown>>): KubernetesSett
 
 type Document = Readonly<Record<string, unknown>>;
 
-/** Whose token it is, by `TokenReview`. @throws CallError */
+/**
+ * Returns the token's service account, using a `TokenReview`.
+ * @throws CallError
+ */
 async function reviewed(
   settings: KubernetesSettings,
   parts: { readonly clock: Clock; readonly http: HttpClient },
@@ -126,7 +129,7 @@ async function annotatedName(
   }
 }
 
-/** @throws CallError in the words of the API, where it has some. */
+/** @throws CallError with the API's error message, if the response has one. */
 async function ask(
   { host, ca, token }: KubernetesSettings,
   { clock, http }: { readonly clock: Clock; readonly http: HttpClient },

@@ -1,23 +1,26 @@
 /**
- * Signed JSON tokens as they come: three parts in base64, which are a header, claims and a signature over both. What is
- * wrong with their form is told here in the peer's words; whether to believe them is for jwt-keys.ts to find out.
+ * Parses JWTs, which consist of three base64 parts: a header, claims and a signature over both. Format errors use
+ * Consul's messages. The signature is verified in jwt-keys.ts.
  */
 import { GoJsonError, parseGoJson } from '../../../codec/index.ts';
 import { CallError } from '../../../model/index.ts';
 
-/** Longest login token, characters; headers of common servers allow no more. */
+/** The maximum length of a login token, in characters. Common HTTP servers do not allow longer headers. */
 const bearerMax = 64 * 1024;
 
 export type Claims = Readonly<Record<string, unknown>>;
 
-/** A signed token (RFC 7515, compact form) taken apart; nothing of it is believed yet. */
+/** A parsed JWT (RFC 7515, compact form) whose signature has not been verified. */
 export interface SignedToken {
   readonly header: Claims;
-  /** Null when they are no claims. */
+  /** Null if the payload is not a valid claims object. */
   readonly claims: Claims | null;
 }
 
-/** @param before what is said in front of a problem. @throws CallError */
+/**
+ * @param before the prefix for error messages.
+ * @throws CallError
+ */
 export function parseSignedToken(bearer: string, before: string): SignedToken {
   const parts = bearer.length > bearerMax ? [] : bearer.split('.');
   if (parts.length !== 3) {
@@ -43,7 +46,7 @@ export function parseSignedToken(bearer: string, before: string): SignedToken {
   return { header: objectOf(header) ?? {}, claims: claimsOf(claims) };
 }
 
-/** Claims whose times are numbers, else null. */
+/** Parses the claims. Returns null unless they are a JSON object whose time claims are numbers. */
 export function claimsOf(bytes: Uint8Array | null): Claims | null {
   if (bytes === null) return null;
   let claims: Claims | null;

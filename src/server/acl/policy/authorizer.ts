@@ -1,29 +1,29 @@
 import { selecting } from '../../../interfaces/index.ts';
 /**
- * An authorizer answers "may this be done?" from the rules of all policies of a token. The rule for exactly the name
- * decides, else that for its longest prefix, else the default policy. Where policies disagree about the same name or
- * prefix, deny wins over write, write over list, list over read.
+ * Decides whether an action is allowed, based on the rules of all policies of a token. An exact match takes precedence,
+ * then the longest prefix, then the default policy. If policies conflict on the same name or prefix, the order of
+ * precedence is deny, write, list, read.
  */
 import type { ByteString } from '../../../lib/index.ts';
 import type { Access, NamedResource, PolicyRules, SingleResource } from './rules.ts';
 
-/** What is decided where no rule fits. Neither gives rights over ACLs themselves. */
+/** The decision when no rule matches. Neither value grants `acl` permissions. */
 export type DefaultPolicy = 'allow' | 'deny';
 
-/** Rights over something that has a name. */
+/** A permission on a named resource. */
 export type NameRight = `${NamedResource | 'intention'}:${'read' | 'write'}` | 'key:list';
-/** Rights over what there is one of. */
+/** A permission on a resource that has no name, such as `operator`. */
 export type SingleRight = `${SingleResource}:${'read' | 'write'}`;
 
 const ranks: Readonly<Record<Access, number>> = { read: 0, list: 1, write: 2, deny: 3 };
 
-/** The access that wins where two rules are about the same. */
+/** Returns the access level that takes precedence when two rules conflict. */
 function stronger<T extends Access | undefined>(a: T, b: T): T {
   if (a === undefined || b === undefined) return a ?? b;
   return ranks[b] > ranks[a] ? b : a;
 }
 
-/** Whether what a rule gives includes what is wanted. */
+/** Returns whether the granted access level includes the requested level. */
 function includes(given: Access, wanted: Access): boolean {
   switch (wanted) {
     case 'write':
@@ -37,15 +37,15 @@ function includes(given: Access, wanted: Access): boolean {
   }
 }
 
-/** Rules about one kind of thing. */
+/** The rules for one resource type. */
 class NameRules {
   readonly exact = new Map<string, Access>();
   readonly prefixes = new Map<string, Access>();
-  /** Lengths that prefixes have, greatest first. */
+  /** The distinct prefix lengths, in descending order. */
   #lengths: readonly number[] = [];
   #lowerCased: NameRules | undefined;
 
-  /** The same rules with lower-case names. Of two spellings of one name, the one that allows more decides. */
+  /** The same rules with lower-case names. If two names differ only in case, the more permissive rule applies. */
   get lowerCased(): NameRules {
     if (this.#lowerCased !== undefined) return this.#lowerCased;
     const rules = new NameRules();
@@ -64,12 +64,12 @@ class NameRules {
     return this;
   }
 
-  /** What the rules say about a name; undefined when none fits. */
+  /** Returns the access level for a name, or undefined if no rule matches. */
   find(name: string): Access | undefined {
     return this.exact.get(name) ?? this.findPrefix(name);
   }
 
-  /** What the longest prefix of `name` says. */
+  /** Returns the access level of the longest prefix rule that matches `name`. */
   findPrefix(name: string): Access | undefined {
     for (const length of this.#lengths) {
       if (length > name.length) continue;
@@ -86,7 +86,7 @@ export class Authorizer {
   readonly #kinds = new Map<RuleKind, NameRules>();
   readonly #singles: Partial<Record<SingleResource, Access>> = {};
   readonly #default: boolean;
-  /** Lists narrowed for this authorizer, by the list they come from (see {@link keeping}). */
+  /** Caches this authorizer's filtered lists, keyed by the unfiltered list (see {@link filterRows}). */
   readonly #kept = new WeakMap<readonly unknown[], readonly unknown[]>();
 
   constructor(policies: readonly PolicyRules[], defaultPolicy: DefaultPolicy) {
@@ -120,7 +120,7 @@ export class Authorizer {
     return rules;
   }
 
-  /** Whether `right` is given over the thing called `name`. */
+  /** Returns whether `right` is granted on the resource called `name`. */
   may(right: NameRight, name: string): boolean {
     const colon = right.indexOf(':');
     const kind = right.slice(0, colon) as RuleKind;
@@ -142,7 +142,7 @@ export class Authorizer {
     return given === undefined || includes(given, wanted);
   }
 
-  /** Reading what is meant for all services takes the right for any, writing it the right for all. */
+  /** Reading a wildcard intention requires the permission on any service. Writing one requires it on all services. */
   #mayWildcard(rules: NameRules | undefined, wanted: Access): boolean {
     const all = rules === undefined ? [] : [...rules.exact.values(), ...rules.prefixes.values()];
     if (wanted === 'read') {
@@ -153,7 +153,7 @@ export class Authorizer {
     return this.#default || rules?.prefixes.get('') !== undefined;
   }
 
-  /** Whether `right` is given; the default policy never gives rights over ACLs. */
+  /** Returns whether `right` is granted. The default policy never grants `acl` permissions. */
   maySingle(right: SingleRight): boolean {
     const colon = right.indexOf(':');
     const resource = right.slice(0, colon) as SingleResource;
@@ -162,7 +162,7 @@ export class Authorizer {
     return includes(given, right.slice(colon + 1) as Access);
   }
 
-  /** Whether everything under a key prefix may be written, so that it may be deleted as a whole. */
+  /** Returns whether every key under the prefix is writable, which a recursive delete requires. */
   mayWriteKeysUnder(prefix: ByteString): boolean {
     const rules = this.#kinds.get('key');
     const base = rules?.findPrefix(prefix);
@@ -173,7 +173,7 @@ export class Authorizer {
     return base === 'write' || this.#default;
   }
 
-  /** Whether `right` is given over everything, whatever its name. */
+  /** Returns whether `right` is granted on every name. */
   mayAll(right: NameRight): boolean {
     const colon = right.indexOf(':');
     const wanted = right.slice(colon + 1) as Access;
@@ -183,7 +183,7 @@ export class Authorizer {
     return (this.#default || rules.prefixes.has('')) && all.every((access) => includes(access, wanted));
   }
 
-  /** Whether `right` is given over anything at all. */
+  /** Returns whether `right` is granted on at least one name. */
   mayAny(right: NameRight): boolean {
     if (this.#default) return true;
     const colon = right.indexOf(':');
@@ -194,9 +194,9 @@ export class Authorizer {
   }
 
   /**
-   * `rows` without those for which `visible` is false; the same list when nothing has to go. The outcome is kept beside
-   * the list, so the same state gives the same caller the same list, and what is cached for it keeps working. A list
-   * must always be given with the same predicate. Yields after each row.
+   * Returns the rows for which `visible` is true, or the same array if all are visible. The result is cached per input
+   * array, so unchanged state gives a caller the identical array and caches keyed on it stay valid. An array must
+   * always be passed with the same predicate. Yields after each row.
    */
   *keeping<T>(rows: readonly T[], visible: (row: T) => boolean): Generator<void, readonly T[]> {
     const known = this.#kept.get(rows);

@@ -1,6 +1,6 @@
 /**
- * What a token may do, put together: the rules of its policies, of its roles' policies, and of what service and node
- * identities and templated policies stand for. Tokens of equal rights share one authorizer.
+ * Builds a token's authorizer from its policies, its roles' policies, its service and node identities and its templated
+ * policies. Tokens with the same grants share one authorizer.
  */
 import {
   type ACLGrants,
@@ -18,16 +18,16 @@ import { nodeIdentityRules, serviceIdentityRules } from './identity-rules.ts';
 import { parseStoredRules } from './rules.ts';
 import { templatedRules } from './templated-policies.ts';
 
-/** Authorizers shared by tokens of equal rights; at more they are dropped and made again. */
+/** The maximum number of cached authorizers. The cache is cleared when it is full. */
 const authorizersMax = 1024;
 
-/** Where policies and roles are looked up; what is gone gives no rights. */
+/** Looks up policies and roles. A deleted policy or role grants nothing. */
 export interface Grants {
   policy(id: string): ACLPolicy | null | undefined;
   role(id: string): ACLRole | null | undefined;
 }
 
-/** The policies that a token needs beside its roles'. */
+/** Returns the IDs of a token's own policies, excluding those of its roles. */
 export function policyIdsOf({ Policies, Type }: Pick<ACLToken, 'Policies' | 'Type'>): readonly string[] {
   const ids = (Policies ?? []).map(({ ID }) => ID);
   return Type === 'management' ? [...ids, globalManagementPolicyId] : ids;
@@ -39,7 +39,7 @@ export class Authorizers {
   readonly #authorizers = new Map<string, Authorizer>();
   readonly #onUnknownTemplate: (template: string) => void;
 
-  /** @param onUnknownTemplate is told of a templated policy that gives no rights here. */
+  /** @param onUnknownTemplate is called for a templated policy that cannot be expanded and therefore grants nothing. */
   constructor(
     datacenter: string,
     defaultPolicy: DefaultPolicy,

@@ -1,9 +1,9 @@
-/** Rules that are not written out: service and node identities stand for them. */
+/** The implicit rules of service identities and node identities. */
 import type { NameRule, PolicyRules } from './rules.ts';
 
 type Resource = NameRule['resource'];
 
-/** The parts of which rules are put together. */
+/** Helpers for building rules. */
 export const rules = (names: readonly NameRule[], singles: PolicyRules['singles'] = {}): PolicyRules => ({
   names,
   singles,
@@ -17,7 +17,7 @@ export const one = (access: NameRule['access'], resource: Resource, name: string
   access,
 });
 
-/** What a service needs: to register itself and its sidecar, and to find others. */
+/** Allows a service to register itself and its sidecar, and to discover other services. */
 export function serviceIdentityRules(service: string): PolicyRules {
   return rules([
     one('write', 'service', service),
@@ -26,7 +26,7 @@ export function serviceIdentityRules(service: string): PolicyRules {
   ]);
 }
 
-/** What an agent needs: to keep its node, and to see services. */
+/** Allows an agent to update its node and to read services. */
 export function nodeIdentityRules(node: string): PolicyRules {
   return rules([one('write', 'node', node), ...all('read', 'service')]);
 }

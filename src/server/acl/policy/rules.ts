@@ -1,13 +1,15 @@
 /**
- * The policy language: a text in HCL or JSON says which resources may be read, listed or written. `key "a" { … }` is
- * about that name alone, `key_prefix "a" { … }` about every name that begins so. Texts of the old system have no
- * prefixes: there every name is one ("rules/translate").
+ * Parses ACL rules in HCL or JSON, which define the resources that may be read, listed or written. `key "a" { … }`
+ * matches exactly that name, and `key_prefix "a" { … }` matches every name with that prefix. The legacy syntax has no
+ * `_prefix` blocks and treats every name as a prefix (see `translateRules`).
  */
 import { GoJsonError, HclError, parseHclOrJson } from '../../../codec/index.ts';
 import { byteStringFromUtf8 } from '../../../lib/index.ts';
 import { aclSyntax, CallError, namedResources, singleResources } from '../../../model/index.ts';
 
-/** Longest rule text, bytes; a policy is a page, and its text is read on the event loop. */
+/**
+ * The maximum size of a rule text, in bytes. A typical policy is about a page long, and parsing blocks the event loop.
+ */
 export const rulesBytesMax = 512 * 1024;
 
 export type Access = 'deny' | 'read' | 'list' | 'write';
@@ -18,14 +20,14 @@ export type SingleResource = (typeof singleResources)[number];
 export interface NameRule {
   readonly resource: NamedResource;
   readonly match: 'exact' | 'prefix';
-  /** Of keys: bytes, as the store has them. */
+  /** For key rules, this is a byte string, as in the state store. */
   readonly name: string;
   readonly access: Access;
-  /** Services only: what may be done to intentions towards them; undefined = follows from `access`. */
+  /** The access to intentions whose destination is this service. If undefined, it is derived from `access`. */
   readonly intentions?: Access;
 }
 
-/** A text's rules, in its order. */
+/** The parsed rules of a policy, in source order. */
 export interface PolicyRules {
   readonly names: readonly NameRule[];
   readonly singles: Readonly<Partial<Record<SingleResource, Access>>>;
@@ -34,15 +36,15 @@ export interface PolicyRules {
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * Reads a rule text that somebody wants to store.
+ * Parses and validates rules before they are stored.
  * @param syntax see `aclSyntax`.
- * @throws CallError with the peer's text.
+ * @throws CallError with Consul's message.
  */
 export function parseRules(text: string, syntax: number = aclSyntax.current): PolicyRules {
   if (text.length > rulesBytesMax) {
     throw new CallError(`Failed to parse ACL rules: the text has ${text.length} bytes, ${rulesBytesMax} are allowed`);
   }
-  // The peers read the stored text too, and refuse the mark.
+  // Consul agents also parse the stored text, and they reject a byte-order mark.
   if (text.startsWith('\ufeff')) {
     throw new CallError('Failed to parse ACL rules: At 1:1: illegal character, a byte-order mark: save it without');
   }
@@ -50,7 +52,8 @@ export function parseRules(text: string, syntax: number = aclSyntax.current): Po
 }
 
 /**
- * Reads a stored text as the peers do, whoever stored it: they pass over what stands behind the closing brace of JSON.
+ * Parses stored rules, which a Consul server may have written. Like Consul, it ignores text after the closing brace of
+ * JSON.
  * @throws CallError
  */
 export function parseStoredRules(text: string, syntax: number): PolicyRules {
@@ -112,17 +115,20 @@ function parseText(text: string, restIgnored: boolean): Fields {
   }
 }
 
-/** What stands under a word of the language, which is taken in any letter case. */
+/** Returns the values of a keyword, which is matched case-insensitively. */
 function valuesOf(fields: Fields, word: string): unknown[] {
   return Object.keys(fields)
     .filter((key) => key.toLowerCase() === word)
     .map((key) => fields[key]);
 }
 
-/** Of several the last one counts. */
+/** If a keyword is repeated, the last value applies. */
 const valueOf = (fields: Fields, word: string): unknown => valuesOf(fields, word).at(-1);
 
-/** The blocks of one kind with their labels. HCL gives a list for each level, JSON an object or a list. */
+/**
+ * Returns the blocks of one type with their labels. Each nesting level is a list in HCL, and an object or a list in
+ * JSON.
+ */
 function labelled(block: string, value: unknown): (readonly [string, Fields])[] {
   return objectsOf(block, value).flatMap((group) =>
     Object.entries(group).flatMap(([label, inner]) =>
@@ -153,8 +159,8 @@ function shown(value: unknown): string {
 }
 
 /**
- * Rules of the old system in today's language; comments are not kept.
- * @throws CallError when the text cannot be read.
+ * Translates legacy rules to the current syntax. Comments are dropped.
+ * @throws CallError if the text cannot be parsed.
  */
 export function translateRules(text: string): string {
   parseRules(text, aclSyntax.legacy);

@@ -1,6 +1,6 @@
 /**
- * The templated policies of servers from 1.17 on: a token names a template, and each agent knows by itself what that
- * one says.
+ * Expands the templated policies of Consul 1.17 and later. A token only names a template, and each agent has the
+ * template's rules built in.
  */
 import { createHash } from 'node:crypto';
 import { type ACLPolicy, type ACLTemplatedPolicy, CallError, emptyPolicy } from '../../../model/index.ts';
@@ -8,13 +8,13 @@ import { isServiceIdentityName } from '../name-validation.ts';
 import { all, nodeIdentityRules, one, rules, serviceIdentityRules } from './identity-rules.ts';
 import type { PolicyRules } from './rules.ts';
 
-/** A template as people are shown it. */
+/** A template as it is displayed to users. */
 export interface PolicyTemplate {
   readonly name: string;
   readonly description: string;
-  /** Whether it says nothing without a name to fill in. */
+  /** Whether the template requires a name variable. */
   readonly needsName: boolean;
-  /** Its rules, `{{.Name}}` where the name comes. */
+  /** The rules, with `{{.Name}}` as the placeholder for the name. */
   readonly text: string;
 }
 
@@ -59,7 +59,7 @@ const templates: readonly Template[] = [
     name: 'builtin/api-gateway',
     description: 'Register an API gateway, and find services',
     needsName: true,
-    // It may also read `mesh`, a resource that is not known here.
+    // Consul's template also grants read access to `mesh`, a resource that Portolan does not have.
     rules: (name) => rules([...all('read', 'node', 'service'), one('write', 'service', name)]),
   },
   {
@@ -67,7 +67,7 @@ const templates: readonly Template[] = [
     name: 'builtin/nomad-client',
     description: 'What a client of Nomad needs',
     needsName: false,
-    // With a name in some versions, which then is that of the only agent and node it is for.
+    // Some Consul versions pass a name, which restricts the rules to that agent and node.
     rules: (name) =>
       rules([
         ...(name === '' ? all('read', 'agent', 'node') : [one('read', 'agent', name), one('write', 'node', name)]),
@@ -77,7 +77,7 @@ const templates: readonly Template[] = [
   },
 ];
 
-/** What a templated policy stands for; undefined when its template is not known, or lacks its name. */
+/** Returns the rules of a templated policy, or undefined if the template is unknown or a required name is missing. */
 export function templatedRules({
   TemplateID,
   TemplateName,
@@ -88,7 +88,7 @@ export function templatedRules({
   return template === undefined || (template.needsName && name === '') ? undefined : template.rules(name);
 }
 
-/** Rules as somebody would write them. */
+/** Formats rules as HCL. */
 function textOf({ names, singles }: PolicyRules): string {
   return [
     ...Object.entries(singles).map(([resource, access]) => `${resource} = "${access}"\n`),
@@ -107,8 +107,8 @@ export const policyTemplates: readonly PolicyTemplate[] = templates.map((templat
 }));
 
 /**
- * The policy that a template stands for.
- * @throws CallError for an unknown template, and for a name that it cannot have.
+ * Builds the synthetic policy for a template.
+ * @throws CallError if the template is unknown or the name is invalid.
  */
 export function policyFromTemplate(templateName: string, variable: string): ACLPolicy {
   const template = templates.find(({ name }) => name === templateName);
@@ -131,5 +131,5 @@ export function policyFromTemplate(templateName: string, variable: string): ACLP
   };
 }
 
-/** As many as the peer's synthetic policies have: 128 bits. */
+/** The number of hex digits in the ID (128 bits), as in Consul's synthetic policies. */
 const syntheticIdDigits = 32;
