@@ -1,6 +1,6 @@
 /**
- * What the settings of the built-in certificate authority may be: read and refused in the peer's words. A root that
- * they bring goes to where the authority has its key, and is not kept with them.
+ * Validates the settings of the built-in certificate authority, with Consul's error messages. A root certificate and
+ * key in the settings are stored in the provider state and removed from the stored settings.
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import {
@@ -17,7 +17,7 @@ type Settings = CAConfiguration['Config'];
 export type CaSettings = Readonly<Record<string, unknown>>;
 
 const defaultSettings = { LeafCertTTL: '72h', RotationPeriod: '2160h', IntermediateCertTTL: '8760h' };
-/** They bring a root, and nobody reads them again. */
+/** The settings that supply a root. They are never returned to clients. */
 const rootKeys = ['PrivateKey', 'RootCert'] as const;
 
 const hourMs = 3_600_000;
@@ -32,22 +32,22 @@ const keyBits: Readonly<Record<string, { readonly allowed: readonly number[]; re
   rsa: { allowed: [2048, 4096], problem: 'RSA key length must be 2048 or 4096 bits' },
 };
 
-/** Validity of the certificates of services and agents by stored settings, ms. */
+/** Returns the configured lifetime of service and agent certificates, in ms. */
 export function leafTtlMs(settings: Settings): number {
   return storedMs(settings, 'LeafCertTTL', leafTtlMsDefault);
 }
 
-/** Validity of other datacenters' authorities by stored settings, ms. */
+/** Returns the configured lifetime of the secondary datacenters' intermediate certificates, in ms. */
 export function intermediateTtlMs(settings: Settings): number {
   return storedMs(settings, 'IntermediateCertTTL', intermediateTtlMsDefault);
 }
 
-/** How long a root stays known after another has taken over: twice as long as a certificate lives. */
+/** Returns how long a root is retained after a rotation, which is twice the lifetime of a leaf certificate. */
 export function keepsOldRootMs(settings: Settings): number {
   return 2 * leafTtlMs(settings);
 }
 
-/** Whether no certificate can be valid any more that a root has signed. */
+/** Returns whether all certificates that a retired root has signed must have expired. */
 export function isOutOfUse(
   { Active, RotatedOutAt = '' }: Pick<CARoot, 'Active' | 'RotatedOutAt'>,
   nowMs: number,
@@ -62,12 +62,12 @@ function storedMs(settings: Settings, key: (typeof durationKeys)[number], defaul
   return given === undefined || given === '' ? defaultMs : durationMs(key, given, []);
 }
 
-/** Certificates signed a second by stored settings; 0 = as many as are asked for. */
+/** Returns the configured signing rate limit per second, or 0 for no limit. */
 export function certificatesPerSecond(settings: Settings): number {
   return Math.max(0, Number(settings?.['CSRMaxPerSecond'] ?? 0)) || 0;
 }
 
-/** @throws CallError when the authority cannot be run by these settings. */
+/** @throws CallError if the settings are invalid. */
 export function requireValidCaSettings(settings: Settings): void {
   const problems: string[] = [];
   const durations = new Map(
@@ -98,36 +98,36 @@ export function requireValidCaSettings(settings: Settings): void {
   requireUsableRoot(settings ?? {});
 }
 
-/** What is kept of the settings of a new authority. */
+/** Returns the settings to store for a new CA. */
 export function initialCaSettings(settings: CaSettings): CaSettings {
   return { ...defaultSettings, ...withoutCluster(withoutRoot(settings)) };
 }
 
-/** The cluster that `connect.ca_config` names, "" for one by chance. */
+/** Returns the cluster ID from `connect.ca_config`, or "" if a random ID should be generated. */
 export function clusterIdOf({ ClusterID }: CaSettings): string {
   return typeof ClusterID === 'string' ? ClusterID : '';
 }
 
-/** Whether the settings bring another root than the one in use. */
+/** Returns whether the settings supply a root that differs from the active root. */
 export function bringsOtherRoot({ PrivateKey, RootCert }: CaSettings, inUse: CAProviderState): boolean {
   if (typeof PrivateKey !== 'string' || PrivateKey === '') return false;
   if (typeof RootCert === 'string' && RootCert !== '') return RootCert.trim() !== inUse.RootCert.trim();
   return !new X509Certificate(inUse.RootCert).checkPrivateKey(createPrivateKey(PrivateKey));
 }
 
-/** Settings of the configuration that an authority, made earlier, has otherwise. */
+/** Returns the names of the configured settings that differ from those of the existing CA. */
 export function overruledSettings(settings: CaSettings, kept: Settings, root: string | undefined): readonly string[] {
   const others = Object.entries(withoutCluster(withoutRoot(settings))).filter(
     ([key, value]) => String(kept?.[key]) !== String(value),
   );
-  // The cluster is not looked at: it can be changed by nobody.
+  // The cluster ID is not compared, because it cannot be changed.
   const { RootCert } = settings;
   const isOtherRoot = typeof RootCert === 'string' && root !== undefined && RootCert.trim() !== root.trim();
   return [...others.map(([key]) => key), ...(isOtherRoot ? ['RootCert'] : [])];
 }
 
 /**
- * {@link requireValidCaSettings} for a new authority, which may bring its root.
+ * Runs {@link requireValidCaSettings} and the additional checks for a new CA.
  * @throws CallError
  */
 export function requireUsableCaSettings(settings: CaSettings): void {
@@ -156,7 +156,7 @@ function requireUsableRoot({ PrivateKey = '', RootCert = '' }: CaSettings): void
   if (!certificate.checkPrivateKey(key)) throw refusal('PrivateKey is not the key of RootCert');
 }
 
-/** Empty ones bring nothing, and stay as they were given. */
+/** Removes the root certificate and key from the settings. Empty values are kept. */
 export function withoutRoot(settings: CaSettings): CaSettings {
   return Object.fromEntries(
     Object.entries(settings).filter(([key, value]) => value === '' || !rootKeys.some((each) => each === key)),

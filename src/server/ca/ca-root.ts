@@ -1,4 +1,4 @@
-/** The root of the mesh's certificate authority: made anew, or the one that the configuration gives. */
+/** Generates the root of the Connect CA, or imports it from the configuration. */
 import { createPrivateKey, generateKeyPair, type KeyObject, X509Certificate } from 'node:crypto';
 import { promisify } from 'node:util';
 import { makeCertificate, x509KeyId } from '../../codec/index.ts';
@@ -6,21 +6,21 @@ import type { Clock, Random } from '../../interfaces/index.ts';
 import type { CARoot } from '../../model/index.ts';
 import type { CaSettings } from './ca-config.ts';
 
-/** Validity of a root that is made here. */
+/** The lifetime of a generated root. */
 const rootTtlMs = 10 * 365 * 24 * 3_600_000;
-/** Certificates begin so long before now, for clocks that are behind. */
+/** How far certificates are backdated to allow for clock skew. */
 export const backdatingMs = 60_000;
 const keyBitsDefault = { ec: 256, rsa: 2048 };
 
 export interface NewCaRoot {
   readonly root: Omit<CARoot, 'CreateIndex' | 'ModifyIndex'>;
-  /** PEM. */
+  /** The private key in PEM format. */
   readonly privateKey: string;
 }
 
 /**
- * @param settings have been looked at by `requireUsableCaSettings`.
- * @param serial for a certificate that is made here.
+ * @param settings must have been validated by `requireUsableCaSettings`.
+ * @param serial the serial number to use if a certificate is generated.
  */
 export async function makeCaRoot(
   clusterId: string,
@@ -74,8 +74,8 @@ async function selfSigned(
 }
 
 /**
- * A key for an authority, of the kind that the settings name. Not at once: a long RSA key takes seconds, and this server
- * must go on answering its peers.
+ * Generates a CA key of the configured type. This is asynchronous because a long RSA key takes seconds, during which
+ * the server must keep responding to its peers.
  */
 export async function newCaKey(settings: CaSettings): Promise<{ readonly private: KeyObject; readonly pem: string }> {
   const make = promisify(generateKeyPair);
@@ -94,7 +94,7 @@ function bitsOf(key: KeyObject): number {
   return modulusLength ?? Number(/\d{3}/.exec(namedCurve)?.[0]);
 }
 
-/** The end of a long number: the peer keeps 64 bits of it, and we what is exact. */
+/** Truncates a serial number to the low 53 bits, which a JavaScript number represents exactly. Consul keeps 64 bits. */
 function shortSerial(hex: string): number {
   return Number(BigInt.asUintN(53, BigInt(`0x${hex}`)));
 }

@@ -1,7 +1,7 @@
 /**
- * `ConnectCA.*`: the built-in certificate authority. The leader of the primary datacenter makes one root for all; those
- * of the others have it sign theirs (`secondary-ca.ts`). Agents send requests for the certificates of their services
- * and get them signed.
+ * Implements `ConnectCA.*`, the built-in certificate authority. The leader of the primary datacenter creates the root,
+ * and the leaders of secondary datacenters get an intermediate certificate signed by it (`secondary-ca.ts`). Agents
+ * send certificate signing requests (CSRs) for their services.
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { CertificateError, crossSign, makeCertificate, readCertificateRequest } from '../../codec/index.ts';
@@ -37,11 +37,11 @@ import {
 import { backdatingMs, hexPairs, makeCaRoot, type NewCaRoot, rfc3339 } from './ca-root.ts';
 import { refuseServerNames, type ServerNameScope } from './server-names.ts';
 
-/** How often the leader looks for roots that are out of use, ms. */
+/** The interval at which the leader prunes expired roots, in ms. */
 const pruneEveryMs = 3_600_000;
-/** How long a request waits for its turn where `CSRMaxPerSecond` is set, ms. */
+/** The longest time that the `CSRMaxPerSecond` rate limit delays a request before rejecting it, in ms. */
 const turnWaitMs = 500;
-/** Number of the first root: those of all other certificates are log indexes, which are greater. */
+/** The serial number of the first root. All other certificates use a log index, which is greater. */
 const rootSerial = 1;
 const connectOff = 'Connect must be enabled in order to use this endpoint';
 
@@ -49,13 +49,17 @@ export interface ConnectCa {
   readonly handlers: Handlers<
     'ConnectCA.Roots' | 'ConnectCA.ConfigurationGet' | 'ConnectCA.ConfigurationSet' | 'ConnectCA.Sign'
   >;
-  /** Signs the authority of another datacenter; rights are looked at elsewhere. @returns PEM. @throws CallError */
+  /**
+   * Signs the intermediate certificate of another datacenter. The caller must check permissions.
+   * @returns the certificate in PEM format.
+   * @throws CallError
+   */
   signIntermediate(csr: string): Promise<string>;
-  /** The domain that certificates are valid in; undefined while Connect is off. */
+  /** Returns the SPIFFE trust domain, or undefined if Connect is disabled. */
   readonly trustDomain: () => string | undefined;
-  /** Names the trust domain, and makes the root unless there is one; a duty of the leader. */
+  /** Initializes the CA configuration and the root if they do not exist. It runs on the leader. */
   start(): Promise<void>;
-  /** Ends what {@link start} began. */
+  /** Stops pruning roots. */
   stop(): void;
 }
 
@@ -64,12 +68,15 @@ export function createConnectCa(
   options: {
     readonly random: Random;
     readonly enabled: boolean;
-    /** The primary datacenter, which has the root; left out: this one. */
+    /** The primary datacenter, which owns the root. Defaults to the local datacenter. */
     readonly primary?: string;
-    /** What a new authority begins with (`connect.ca_config`): `ca-config.ts` has looked at it. */
+    /** The initial settings of a new CA (`connect.ca_config`), already validated by `ca-config.ts`. */
     readonly settings?: CaSettings;
     readonly logger: Logger;
-    /** Not before somebody asks for it, which nobody may: making it takes as much memory as many services. */
+    /**
+     * Whether to create the root on first use. It may never be needed, and creating it uses as much memory as many
+     * services.
+     */
     readonly makesRootWhenAsked: boolean;
     /** Defines the names that no leaf certificate may have. */
     readonly serverNames: () => ServerNameScope;
@@ -82,7 +89,7 @@ export function createConnectCa(
     if (!enabled || store.connectCa.config === undefined) throw new CallError(connectOff);
     return store.connectCa.config;
   };
-  /** With a root, wherever one is made on request. */
+  /** Like `requireEnabled`, but also creates the root if it is created lazily. */
   const requireReady = async (): Promise<CAConfiguration> => {
     const config = requireEnabled();
     if (options.makesRootWhenAsked && isPrimary) await requireRoot();
@@ -111,16 +118,16 @@ export function createConnectCa(
       };
       await log.propose({ type: 'ConnectCA', request: { Datacenter: datacenter, Op: 'set-config', Config } });
     }
-    // Elsewhere the primary's roots are followed.
+    // A secondary datacenter replicates the primary's roots.
     if (!isPrimary) return;
     pruneLater();
     if (!options.makesRootWhenAsked) await requireRoot();
   };
 
-  /** Everybody who comes while it is made waits for the same. */
+  /** The root creation in flight, which concurrent callers share. */
   let making: Promise<void> | undefined;
   const requireRoot = async (): Promise<void> => {
-    // Who was a secondary has no key of the root, only one that it signed.
+    // A former secondary has only an intermediate certificate and lacks the root's key, so it needs a new root.
     if (store.connectCa.roots().result.length > 0 && !store.connectCa.provider?.IntermediateCert) return;
     making ??= makeRoot(requireEnabled()).finally(() => (making = undefined));
     await making;
@@ -136,11 +143,11 @@ export function createConnectCa(
     await log.propose({ type: 'ConnectCA', request: { ...write, Op: 'set-roots', Index, Roots } });
   };
 
-  /** The roots when another takes over. */
+  /** Marks the active root as rotated out. */
   const retired = (roots: readonly CARoot[]): readonly CARoot[] =>
     roots.map((root) => (root.Active ? { ...root, Active: false, RotatedOutAt: rfc3339(clock.wallMs()) } : root));
 
-  /** A number that no other certificate has. */
+  /** Allocates a unique serial number. */
   const nextSerial = (): Promise<number> =>
     log.propose({ type: 'ConnectCALeaf', request: { Datacenter: datacenter, Op: 'increment-index' } });
 
@@ -157,8 +164,8 @@ export function createConnectCa(
   };
 
   /**
-   * Another root takes over by these settings. The old one signs it, and stays in the list until the last certificate
-   * under it has ended: whoever knows only one of them still trusts everybody.
+   * Rotates to a new root. The old root cross-signs it and stays in the list until its last certificate has expired, so
+   * a peer that has only one of the two roots still trusts all certificates.
    */
   const rotate = async (config: Omit<CAConfiguration, keyof RaftIndex>, old: CAProviderState): Promise<void> => {
     const write = { Datacenter: datacenter };
@@ -195,7 +202,7 @@ export function createConnectCa(
     logger.info('CA rotated to new root', { id: root.ID });
   };
 
-  /** Forgets the roots under which no certificate can be valid any more. */
+  /** Removes the retired roots whose certificates have all expired. */
   const prune = async (): Promise<void> => {
     const { config, rootsIndex } = store.connectCa;
     const roots = store.connectCa.roots().result;
@@ -218,7 +225,7 @@ export function createConnectCa(
     });
   };
 
-  /** Signs with the authority's key: the root's, or one that the root has signed. */
+  /** Signs a certificate with the CA's key, which belongs to the root or to an intermediate certificate. */
   const certify = async (wanted: {
     readonly commonName: string;
     readonly uri: string;
@@ -238,7 +245,7 @@ export function createConnectCa(
       throw new CallError(`the authority of ${datacenter} ended on ${rfc3339(issuerEndsMs)}: ${primary} must sign it`);
     }
     const notBeforeMs = nowMs - backdatingMs;
-    // What outlives its issuer is refused by everybody, and would not be renewed in time.
+    // A certificate must not outlive its issuer: peers would reject it, and it would not be renewed in time.
     const notAfterMs = Math.min(nowMs + wanted.ttlMs, issuerEndsMs);
     const pem = await makeCertificate({
       ...wanted,
@@ -248,13 +255,14 @@ export function createConnectCa(
       notAfterMs,
       signingKey: createPrivateKey(provider.PrivateKey),
     });
-    // The nearest issuer first, as it is sent in a handshake; then what leads to older roots.
+    // The chain is in TLS handshake order: the direct issuer comes first, then the cross-signed certificates for older
+    // roots.
     const others = (activeRoot()?.IntermediateCerts ?? []).filter((each) => each !== provider.IntermediateCert);
     const chain = [pem, provider.IntermediateCert ?? '', ...others].join('');
     return { index, notBeforeMs, notAfterMs, pem, chain };
   };
 
-  /** When the next certificate may be signed (`CSRMaxPerSecond`), ms on the monotonic clock. */
+  /** The earliest time at which the rate limit allows the next signature, in monotonic ms. */
   let nextTurnMs = 0;
   const waitForTurn = async (perSecond: number): Promise<void> => {
     if (perSecond === 0) return;
@@ -295,7 +303,7 @@ export function createConnectCa(
     const { index, result } = store.connectCa.roots(watch);
     return {
       ...queryMeta(endpoint, index),
-      // The peer never says it knows a leader here, and clients have got used to it.
+      // Consul always reports false here, and clients expect that.
       KnownLeader: false,
       ActiveRootID: activeRoot()?.ID ?? '',
       TrustDomain: trustDomain() ?? '',
@@ -345,7 +353,7 @@ export function createConnectCa(
         }
         requireValidCaSettings(Config);
         const wanted = { ...request.Config, ClusterID };
-        // Only who brings a root needs the one before.
+        // The current root is needed only if the request supplies a new one.
         if (Config?.['PrivateKey']) {
           if (!isPrimary) {
             throw new CallError(
@@ -373,7 +381,7 @@ export function createConnectCa(
         requireDatacenter(endpoint, request);
         await requireReady();
         const wanted = await readRequest(request.CSR);
-        // An agent does not know the trust domain before it has its first certificate.
+        // An agent does not have the trust domain until it receives its first certificate.
         const id = wanted.id.kind === 'agent' ? { ...wanted.id, trustDomain: trustDomain() ?? '' } : wanted.id;
         refuseStrangers(id, trustDomain() ?? '', datacenter);
         return await issue({ ...wanted, id, uri: id.kind === 'agent' ? spiffeUri(id) : wanted.uri });
@@ -388,7 +396,7 @@ function providerState({ root, privateKey }: NewCaRoot): CAProviderState {
 
 type LeafId = Exclude<SpiffeId, { readonly kind: 'authority' }>;
 
-/** A request for a certificate, with whom it is to be for. */
+/** A parsed CSR and the SPIFFE ID that it requests. */
 interface RequestFor<Id extends SpiffeId> {
   readonly id: Id;
   readonly uri: string;
@@ -397,7 +405,7 @@ interface RequestFor<Id extends SpiffeId> {
   readonly ipAddresses: readonly string[];
 }
 
-/** @throws CallError when it is no request, or for somebody else than a service or an agent. */
+/** @throws CallError if the CSR is malformed or is not for a service or an agent. */
 export async function readRequest(csr: string): Promise<RequestFor<LeafId>> {
   const request = await readAnyRequest(csr);
   const { id } = request;

@@ -1,7 +1,7 @@
 /**
- * The mesh authority of a datacenter that is not the primary. It has no root of its own: the primary's root signs its
- * certificate, so that services of all datacenters trust each other. The leader asks for the primary's roots, which is
- * answered when they change, and has its authority signed anew by another root or long before the signature ends.
+ * Maintains the Connect CA of a secondary datacenter. It has no root of its own: the primary's root signs its
+ * intermediate certificate, so that services in all datacenters trust each other. The leader watches the primary's
+ * roots with a blocking query, and renews the intermediate when the root changes or well before it expires.
  */
 import { X509Certificate } from 'node:crypto';
 import { makeCertificateRequest, x509KeyId } from '../../codec/index.ts';
@@ -13,9 +13,9 @@ import type { Followed } from '../replication/replicators.ts';
 import { isOutOfUse } from './ca-config.ts';
 import { hexPairs, newCaKey, rfc3339 } from './ca-root.ts';
 
-/** How long the primary may keep a question for news, ns; after each the age of the signature is looked at. */
+/** The wait time of the blocking query, in ns. The age of the intermediate is checked after each response. */
 const waitNs = 300e9;
-/** The authority is signed anew when this part of its certificate's life is over. */
+/** The fraction of its lifetime after which the intermediate is renewed. */
 const renewAfter = 0.5;
 
 type Root = Omit<CARoot, keyof RaftIndex>;
@@ -49,7 +49,7 @@ export class SecondaryCa implements Followed {
     return theirs.Index;
   }
 
-  /** Whether the authority need not be signed now. */
+  /** Returns whether the intermediate is signed by this root and not yet due for renewal. */
   #isSignedBy({ RootCert }: CARoot): boolean {
     const { provider } = this.#endpoint.store.connectCa;
     if (!provider?.IntermediateCert || provider.RootCert.trim() !== RootCert.trim()) return false;
@@ -58,7 +58,7 @@ export class SecondaryCa implements Followed {
     return this.#endpoint.clock.wallMs() < fromMs + (Date.parse(validTo) - fromMs) * renewAfter;
   }
 
-  /** Has a new key signed by the primary's root. */
+  /** Generates a new key and requests an intermediate certificate for it from the primary. */
   async #sign({ RootCert }: CARoot, { TrustDomain }: CARoots, signal: AbortSignal): Promise<CAProviderState> {
     const { store } = this.#endpoint;
     const { datacenter: Datacenter, replicationToken: Token } = this.#primary;
@@ -74,18 +74,18 @@ export class SecondaryCa implements Followed {
     return { ID: certificate.fingerprint256.toLowerCase(), PrivateKey: key.pem, RootCert, IntermediateCert };
   }
 
-  /** Writes the primary's roots as this datacenter shows them, unless they stand there. */
+  /** Stores the primary's roots together with the local intermediate, unless nothing has changed. */
   async #write(theirs: CARoots, active: CARoot, signed: CAProviderState | undefined): Promise<void> {
     const { store, log, datacenter: Datacenter } = this.#endpoint;
     const { rootsIndex, config } = store.connectCa;
     const authority = signed ?? store.connectCa.provider;
-    // Both are there: a leader writes the settings before it follows anybody.
+    // Both exist in practice, because the leader writes the CA configuration before it starts replication.
     if (authority === undefined || config === undefined) return;
     const ClusterID = theirs.TrustDomain.slice(0, theirs.TrustDomain.indexOf('.'));
     const Roots = this.#merged(theirs.Roots, shownRoot(active, authority));
     if (signed === undefined && ClusterID === config.ClusterID && isSame(Roots, store.connectCa.roots().result)) return;
     if (signed !== undefined) {
-      // Not in use before the roots name it.
+      // The new provider state is not used until the roots refer to it.
       await log.propose({
         type: 'ConnectCA',
         request: { Datacenter, Op: 'set-provider-state', ProviderState: signed },
@@ -107,8 +107,8 @@ export class SecondaryCa implements Followed {
   }
 
   /**
-   * All that the primary has, and own ones under which a certificate may still be valid: a leaf of any datacenter is
-   * trusted until it ends.
+   * Returns the primary's roots and the local roots that may still have valid certificates, so that a leaf certificate
+   * from any datacenter is trusted until it expires.
    */
   #merged(theirs: readonly CARoot[], active: Root): readonly Root[] {
     const { clock, store } = this.#endpoint;
@@ -124,7 +124,10 @@ export class SecondaryCa implements Followed {
   }
 }
 
-/** The primary's root as this datacenter shows it: what signs here comes last of its intermediates. */
+/**
+ * Returns the primary's root as this datacenter reports it, with the local signing certificate as the last
+ * intermediate.
+ */
 function shownRoot(root: CARoot, { IntermediateCert = '' }: CAProviderState): Root {
   return {
     ...withoutIndex(root),
