@@ -4,9 +4,9 @@ import type { ServersCaller } from '../../rpc/index.ts';
 import { requireAgentRequest } from '../ca/connect-ca.ts';
 import { requireDatacenter } from '../endpoint-context.ts';
 
-/** What clients are told that ask for their first certificate. */
+/** The settings that are sent to a client agent with its first certificate. */
 export interface AutoEncryptSettings {
-  /** PEM of the authorities that were configured by hand. */
+  /** Returns the manually configured CA certificates in PEM format. */
   readonly manualCaRoots: () => readonly string[];
   readonly verifyServerHostname: boolean;
 }

@@ -1,7 +1,7 @@
 import { type Clock, inTurns } from '../../interfaces/index.ts';
 /**
- * What lists of the whole catalog show, made in turns of the event loop of one moment's records. Each line is made once
- * of what it is about, so a change costs the lines it touches, and asking again costs nothing.
+ * Builds catalog-wide lists in time slices from a point-in-time view of the records. Each row is cached by its source
+ * record, so a change recomputes only the affected rows and a repeated request is served from the cache.
  */
 import { frozenList, numberOfName, WideMap, WideWeakMap } from '../../lib/index.ts';
 import {
@@ -26,12 +26,12 @@ const nodes = new WideWeakMap<NodeInfo, NodeSummary>();
 const summaries = new WeakMap<SummarySources, Summary | Promise<Summary>>();
 const dumps = new WeakMap<SummarySources, Instances | Promise<Instances>>();
 
-/** A line for each service and node; the same lists for the same sources. */
+/** Returns one summary row per service and node. The result is cached per `sources` object. */
 export function summaryOf(clock: Clock, sources: SummarySources): Summary | Promise<Summary> {
   return remember(summaries, sources, () => inTurns(clock, summarizing(sources)));
 }
 
-/** All instances of all services, by the services' names; the same list for the same sources. */
+/** Returns all service instances, sorted by service name. The result is cached per `sources` object. */
 export function instancesOf(clock: Clock, sources: SummarySources): Instances | Promise<Instances> {
   return remember(dumps, sources, () => inTurns(clock, listing(sources)));
 }
@@ -60,7 +60,9 @@ function* listing(sources: SummarySources): Generator<void, Instances> {
   return frozenList(all);
 }
 
-/** The instances of each service, where the first of the ways stands in which its name is written. */
+/**
+ * Returns the instances of each service in name order. A name with several spellings is sorted by the first spelling.
+ */
 function* inOrder({ names, services: byKey }: SummarySources): Generator<void, readonly Instances[]> {
   const known = new WideMap<string, { instances: Instances | null }>();
   for (const [key, instances] of byKey) {

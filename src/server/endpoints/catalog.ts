@@ -1,5 +1,5 @@
 import { inTurns } from '../../interfaces/index.ts';
-/** `Catalog.*`: registration, and what is registered. */
+/** Handles `Catalog.*`: registration, deregistration and catalog reads. */
 import { sorting } from '../../lib/index.ts';
 import {
   type ByName,
@@ -154,13 +154,13 @@ function nodeHandlers(endpoint: Endpoint): Handlers<'Catalog.NodeServices' | 'Ca
   const { store, queries, clock } = endpoint;
 
   /**
-   * An unknown node has the index 1. A client that blocks on a higher index has seen the node, so it gets the index of the
-   * catalog, which the deletion has raised.
+   * An unknown node has the index 1. A client that blocks on a higher index has seen the node, so it gets the catalog's
+   * index, which the deletion has increased.
    */
   const metaOf = ({ MinQueryIndex = 0 }: QueryOptions, { index, result }: Answer<unknown>): QueryMeta =>
     queryMeta(endpoint, result === null && MinQueryIndex > index ? store.dumpIndex() : index);
 
-  /** A node and the list of its services, without those that the request's filter leaves out; null when it is unknown. */
+  /** Reads a node and the services that match the request's filter. `found` is null if the node is unknown. */
   const listed = async (
     request: CallRequest<'Catalog.NodeServiceList'>,
     signal: AbortSignal | undefined,
@@ -208,7 +208,7 @@ function nodeHandlers(endpoint: Endpoint): Handlers<'Catalog.NodeServices' | 'Ca
   };
 }
 
-/** The services on nodes that have the pairs, with the union of their tags. */
+/** Returns the services on the nodes whose metadata matches `pairs`, each with the union of its tags. */
 function* unitingTags(
   nodes: readonly NodeInfo[],
   pairs: readonly (readonly [string, string])[],

@@ -1,4 +1,4 @@
-/** `ConfigEntry.*`: settings for the whole datacenter. */
+/** Handles `ConfigEntry.*`. Config entries hold datacenter-wide settings. */
 import {
   CallError,
   configEntryProblem,
@@ -14,7 +14,7 @@ import {
 import type { StateStore } from '../../state/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from '../endpoint-context.ts';
 
-/** The one name that this kind of entry can have. */
+/** The only valid name of a `proxy-defaults` entry. */
 const proxyDefaultsName = 'global';
 const applySample: readonly string[] = ['config_entry', 'apply'];
 const deleteSample: readonly string[] = ['config_entry', 'delete'];
@@ -35,7 +35,7 @@ export function configEntryHandlers(endpoint: Endpoint): Handlers<Calls> {
       const Entry = normalConfigEntry(request.Entry);
       const problem = configEntryProblem(Entry);
       if (problem !== null) throw new CallError(problem);
-      // Whatever is neither of the two is taken as the first.
+      // An unknown operation is treated as `upsert`.
       const Op = request.Op === 'upsert-cas' ? 'upsert-cas' : 'upsert';
       const command: ConfigEntryRequest = { ...request, Op, Entry };
       const propose = async () => (await log.propose({ type: 'ConfigEntry', request: command })) ?? false;
@@ -101,7 +101,7 @@ export function configEntryHandlers(endpoint: Endpoint): Handlers<Calls> {
 type ServiceConfig = Omit<ServiceConfigResponse, keyof QueryMeta>;
 
 /**
- * What config entries say of a service's proxy: the defaults for all proxies, over them those of the service, and the
+ * Resolves the configuration of a service's proxy: the proxy defaults, overridden by the service defaults, and the
  * protocol of each upstream.
  */
 function resolveServiceConfig(
@@ -113,7 +113,7 @@ function resolveServiceConfig(
   const entry = <K extends ConfigEntryKind>(kind: K, name: string): ConfigEntryOf<K> | undefined => {
     const found = store.configEntries.get(kind, name, watch);
     index = Math.max(index, found.index);
-    // The table keeps entries by kind.
+    // The cast is safe because the table is keyed by kind.
     return found.result as ConfigEntryOf<K> | undefined;
   };
   const proxy = entry('proxy-defaults', proxyDefaultsName);

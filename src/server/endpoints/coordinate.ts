@@ -1,7 +1,7 @@
 import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
 /**
- * `Coordinate.*`: where nodes stand in the network. Nodes report often and nobody waits for it, so the leader collects
- * reports and writes them together, the last one of each node.
+ * Handles `Coordinate.*`, the network coordinates of nodes. Updates are frequent and no caller waits for them, so the
+ * leader writes them in batches and keeps only the latest update of each node.
  */
 import { CallError, coordinateDistance, type NodeCoordinate, unmeasuredCoordinate } from '../../model/index.ts';
 import { isOfOurSpace, isPoint, joinKey, type StateStore } from '../../state/index.ts';
@@ -9,14 +9,14 @@ import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../e
 import type { CommandLog } from '../log/command-log.ts';
 import type { DistancesFrom } from './sort-by-distance.ts';
 
-/** How long reports are collected, ms. */
+/** How long updates are collected before they are written, in ms. */
 export const coordinatePeriodMsDefault = 5_000;
-/** Reports in one command. */
+/** The maximum number of updates per command. */
 export const coordinateBatchSize = 128;
-/** Commands in one period; what is more is dropped, and comes again with the nodes' next reports. */
+/** The maximum number of commands per period. Excess updates are dropped, and the nodes send new ones later. */
 export const coordinateBatchesMax = 5;
 
-/** Collects coordinates and writes them every period. */
+/** Collects coordinate updates and writes them once per period. */
 export class CoordinateUpdates {
   readonly #log: CommandLog;
   readonly #clock: Clock;
@@ -38,7 +38,7 @@ export class CoordinateUpdates {
   }
 
   add(report: NodeCoordinate): void {
-    // One more than is ever written shows that something was dropped.
+    // One update beyond the limit is kept in order to detect that updates were dropped.
     if (this.#collected.size <= coordinateBatchSize * coordinateBatchesMax) {
       this.#collected.set(joinKey(report.Node, report.Segment).toLowerCase(), report);
     }
@@ -66,7 +66,7 @@ export class CoordinateUpdates {
   }
 }
 
-/** Distances by the coordinates in `store`. */
+/** Computes distances from the coordinates in `store`. */
 export function storedDistances(store: StateStore): DistancesFrom {
   return (from) => {
     const here = store.coordinates.get(from);
@@ -87,12 +87,12 @@ export function coordinateHandlers(
   }: {
     readonly updates: CoordinateUpdates;
     readonly nodeName: string;
-    /** `disable_coordinates`: reports are accepted and forgotten. */
+    /** If true, updates are accepted and discarded (`disable_coordinates`). */
     readonly disabled: boolean;
   },
 ): Handlers<'Coordinate.Update' | 'Coordinate.ListDatacenters' | 'Coordinate.ListNodes' | 'Coordinate.Node'> {
   const { store, queries, datacenter } = endpoint;
-  // This server has nobody to measure itself against in the WAN pool: it stands where everybody begins.
+  // A server without WAN peers has no measurements, so it reports the initial coordinate.
   const datacenters = [
     {
       Datacenter: datacenter,
@@ -101,7 +101,7 @@ export function coordinateHandlers(
     },
   ];
   return {
-    // oxlint-disable-next-line require-await -- a refusal must become a rejection, and nothing here waits
+    // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
     'Coordinate.Update': async (request) => {
       requireDatacenter(endpoint, request);
       const { Node, Segment = '', Coord } = request;

@@ -1,13 +1,13 @@
-/** `DiscoveryChain.Get`: the path of a request to a service, compiled. */
+/** Handles `DiscoveryChain.Get`, which compiles the routing configuration of a service. */
 import { createHash } from 'node:crypto';
 import { CallError, type DiscoveryChainRequest } from '../../model/index.ts';
 import { type ChainRequest, type CompiledChain, compileDiscoveryChain } from '../../state/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
 
-/** Hex digits of a CustomizationHash. */
+/** The number of hex digits in a CustomizationHash. */
 const hashDigits = 8;
 
-/** @param trustDomain of the certificate authority; undefined while Connect is off. */
+/** @param trustDomain returns the CA's trust domain, or undefined if Connect is disabled. */
 export function discoveryChainHandlers(
   endpoint: Endpoint,
   trustDomain: () => string | undefined,
@@ -49,7 +49,7 @@ function chainRequest(request: DiscoveryChainRequest, here: string, trustDomain:
   };
 }
 
-/** Tells chains of one service apart that different overrides have changed. */
+/** Distinguishes the chains of one service that were compiled with different overrides. */
 function customizationHash(request: DiscoveryChainRequest, { customized }: CompiledChain): string {
   const parts = [
     customized.meshGateway ? `mesh-gateway=${request.OverrideMeshGateway?.Mode}` : '',

@@ -1,6 +1,7 @@
 import type { Clock, Logger } from '../../interfaces/index.ts';
 /**
- * `FederationState.*`: where the mesh gateways of each datacenter are, and the leader's duty to say so of its own.
+ * Handles `FederationState.*`, which lists the mesh gateways of each datacenter. The leader publishes the state of its
+ * own datacenter.
  */
 import { CallError, type CheckServiceNode } from '../../model/index.ts';
 import type { StateStore } from '../../state/index.ts';
@@ -9,7 +10,10 @@ import type { CommandLog } from '../log/command-log.ts';
 import type { Primary } from '../primary-datacenter.ts';
 
 const gatewayKind = 'mesh-gateway';
-/** Between two looks (ms): gateways move rarely, and a look walks over all services. Also after a failed write. */
+/**
+ * The delay before a new scan after a change or a failed write, in ms. Gateways rarely move, and a scan reads all
+ * services.
+ */
 const pauseMs = 10_000;
 
 type Calls =
@@ -67,7 +71,7 @@ export function federationStateHandlers(endpoint: Endpoint): Handlers<Calls> {
   };
 }
 
-/** Writes the own datacenter's state when there is none or its mesh gateways have changed. */
+/** Writes the local datacenter's federation state if it is missing or the mesh gateways have changed. */
 export class FederationStateUpkeep {
   readonly #store: StateStore;
   readonly #log: CommandLog;
@@ -76,7 +80,7 @@ export class FederationStateUpkeep {
   readonly #datacenter: string;
   readonly #primary: Primary;
   readonly #follow: boolean;
-  /** Ends the wait for the next look; null while this server does not lead. */
+  /** Cancels the pending watch or timer. It is null while this server is not the leader. */
   #letGo: (() => void) | null = null;
 
   constructor(parts: {
@@ -85,9 +89,9 @@ export class FederationStateUpkeep {
     readonly clock: Clock;
     readonly logger: Logger;
     readonly datacenter: string;
-    /** Where it is written; elsewhere it arrives as a copy. */
+    /** The state is written in the primary datacenter and replicated to the secondaries. */
     readonly primary: Primary;
-    /** Whether there can be gateways at all; else the state is written once. */
+    /** Whether to watch for gateway changes. If gateways cannot exist, the state is written once. */
     readonly follow: boolean;
   }) {
     this.#store = parts.store;
@@ -99,11 +103,11 @@ export class FederationStateUpkeep {
     this.#follow = parts.follow;
   }
 
-  /** Takes up the duty; in the primary datacenter it resolves when the state has been written, or has failed to be. */
+  /** Starts publishing. In the primary datacenter, it resolves after the first write has succeeded or failed. */
   async start(): Promise<void> {
     this.#letGo ??= () => undefined;
     const looked = this.#look();
-    // Another datacenter may take its time, and the other duties do not depend on it.
+    // A secondary does not wait, because a remote write can be slow and the other leader duties do not depend on it.
     if (this.#primary.isHere) await looked;
   }
 
@@ -112,7 +116,7 @@ export class FederationStateUpkeep {
     this.#letGo = null;
   }
 
-  /** Writes until nothing is left to write, then waits for the next change. */
+  /** Writes the state until it is up to date, then waits for the next change. */
   async #look(): Promise<void> {
     while (this.#letGo !== null) {
       const watch: string[] = [];
@@ -125,13 +129,13 @@ export class FederationStateUpkeep {
       try {
         await this.#write(gateways);
       } catch (error) {
-        // Elsewhere replication says what is wrong with the primary.
+        // In a secondary, replication already logs problems with the primary.
         this.#logger[this.#primary.isHere ? 'warn' : 'debug']('could not write the federation state', { error });
         this.#lookLater();
         return;
       }
       if (!this.#primary.isHere) {
-        // The copy is under way.
+        // The written state arrives later through replication.
         this.#lookLater();
         return;
       }
@@ -157,7 +161,7 @@ export class FederationStateUpkeep {
   }
 }
 
-/** Records are immutable, so their indexes tell whether anything about them has changed. */
+/** Compares only indexes, which is sufficient because records are immutable. */
 function sameInstances(a: readonly CheckServiceNode[], b: readonly CheckServiceNode[]): boolean {
   const marks = (all: readonly CheckServiceNode[]): string =>
     JSON.stringify(

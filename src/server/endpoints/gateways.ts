@@ -1,5 +1,5 @@
 import { visitInTurns } from '../../interfaces/index.ts';
-/** Calls about gateways and about services as a whole, mostly for the UI. */
+/** Handles the RPC methods for gateways and service overviews, which mostly serve the UI. */
 import {
   CallError,
   type CheckServiceNode,
@@ -18,7 +18,7 @@ export function gatewayHandlers(
 ): Handlers<'Catalog.GatewayServices' | 'Internal.ServiceDump' | 'Internal.GatewayServiceDump' | 'Internal.Summary'> {
   const { store, queries, clock } = endpoint;
 
-  /** The whole catalog at one moment. */
+  /** Reads a point-in-time view of the whole catalog. */
   const sourcesFor = async (
     request: QueryOptions,
     signal: AbortSignal | undefined,

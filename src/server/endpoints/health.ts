@@ -1,5 +1,5 @@
 import { inTurns, selecting } from '../../interfaces/index.ts';
-/** `Health.*`: checks, and instances with the checks that concern them. */
+/** Handles `Health.*`, which returns checks and service instances with their checks. */
 import {
   CallError,
   type CheckServiceNode,
@@ -25,7 +25,10 @@ export function healthHandlers(
 ): Handlers<'Health.ChecksInState' | 'Health.NodeChecks' | 'Health.ServiceChecks' | 'Health.ServiceNodes'> {
   const { store, queries, metrics, clock } = endpoint;
 
-  /** Answers with a list of checks. Their nodes' metadata is not part of them, so nothing may be kept for it. */
+  /**
+   * Runs a query for checks. Checks do not contain node metadata, so results that are filtered by it must not be
+   * cached.
+   */
   const answerChecks = async (
     request: DCSpecificRequest,
     signal: AbortSignal | undefined,
@@ -62,7 +65,7 @@ export function healthHandlers(
         read: 'checksOfNode',
         name: request.Node,
       }),
-    // oxlint-disable-next-line require-await -- a refusal must become a rejection
+    // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
     'Health.ServiceChecks': async (request, signal) => {
       requireDatacenter(endpoint, request);
       if (request.TagFilter) throw new CallError('Tag filtering is not supported');
@@ -114,7 +117,7 @@ export function healthHandlers(
   };
 }
 
-/** The checks on nodes that have the pairs. */
+/** Returns the checks on the nodes whose metadata matches `pairs`. */
 function* selectingOn(
   nodes: readonly Node[],
   pairs: readonly (readonly [string, string])[],
@@ -129,7 +132,7 @@ function* selectingOn(
   return yield* selecting(checks, (check) => names.has(check.Node));
 }
 
-/** What an agent wants that leaves it to the servers; undefined when it wants all. */
+/** Returns the predicate for an agent that requests server-side health filtering, or undefined for no filtering. */
 function healthFilterOf(type: number | undefined): ((row: CheckServiceNode) => boolean) | undefined {
   if (type === healthFilterTypes.notCritical) return ({ Checks }) => Checks.every((c) => c.Status !== 'critical');
   if (type === healthFilterTypes.passing) return ({ Checks }) => Checks.every((c) => c.Status === 'passing');

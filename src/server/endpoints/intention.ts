@@ -1,4 +1,4 @@
-/** `Intention.*`: who may talk to whom. */
+/** Handles `Intention.*`. Intentions define which services may connect to each other. */
 import { blake2b256 } from '../../codec/index.ts';
 import type { Random } from '../../interfaces/index.ts';
 import { multiErrorText } from '../../lib/index.ts';
@@ -23,7 +23,7 @@ export function intentionHandlers(
 ): Handlers<'Intention.Apply' | 'Intention.Get' | 'Intention.List' | 'Intention.Match' | 'Intention.Check'> {
   const { store, queries, log, clock } = endpoint;
 
-  /** What the leader fills in before the log, so that the log is deterministic. */
+  /** Fills in IDs and timestamps on the leader, so that applying the log entry is deterministic. */
   const complete = (request: IntentionRequest): Partial<Intention> => {
     const wanted = request.Intention;
     const now = new Date(clock.wallMs()).toISOString();
@@ -122,7 +122,10 @@ export function intentionHandlers(
   };
 }
 
-/** @throws CallError with everything that is wrong. */
+/**
+ * Applies defaults and validates the intention.
+ * @throws CallError that lists all problems.
+ */
 function filledIn(wanted: Partial<Intention>): Partial<Intention> {
   const intention = {
     ...wanted,

@@ -1,4 +1,4 @@
-/** `Internal.*`: nodes with everything on them, as the UI reads them. */
+/** Handles the `Internal.*` methods that return nodes with their services and checks for the UI. */
 import { nodeInfoFilterFields } from '../../model/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
 import { filterOf, hasPairs, metaPairs, select } from './result-filter.ts';

@@ -1,35 +1,42 @@
 /**
- * `Internal.KeyringOperation`: lists and changes the keys that gossip is encrypted with, in every pool. Gossip does the
- * work; what is said here is who may ask for what, and the answer while nothing is encrypted.
+ * Handles `Internal.KeyringOperation`, which lists and changes the gossip encryption keys in every pool. The gossip
+ * layer performs the operation. This file validates and forwards the request, and builds the response if encryption is
+ * disabled.
  */
 import { decodeGoBase64 } from '../../codec/index.ts';
 import { CallError, type KeyringRequest, type KeyringResponse } from '../../model/index.ts';
 import { type Endpoint, type Handlers, queryMeta } from '../endpoint-context.ts';
 
-/** Asks the pools of this server: WAN first, then LAN; only LAN when the request is forwarded or local. */
+/**
+ * Runs the operation on this server's WAN pool and then its LAN pool. A forwarded or local-only request skips the WAN
+ * pool.
+ */
 export type KeyringOperation = (request: KeyringRequest) => Promise<readonly KeyringResponse[]>;
 
-/** Asks a server of another datacenter. @throws CallError */
+/**
+ * Forwards the request to a server in another datacenter.
+ * @throws CallError
+ */
 type AskDatacenter = (request: KeyringRequest) => Promise<{ readonly Responses: readonly KeyringResponse[] }>;
 
 export function keyringHandlers(
   endpoint: Endpoint,
   parts: {
     readonly operate: KeyringOperation;
-    /** Names of the other datacenters. */
+    /** Returns the names of the other datacenters. */
     readonly others: () => readonly string[];
     readonly ask: AskDatacenter;
   },
 ): Handlers<'Internal.KeyringOperation'> {
   return {
     'Internal.KeyringOperation': async (request) => {
-      // No datacenter is required: Consul names none when it passes the question on.
+      // The datacenter is not checked, because Consul omits it when it forwards the request.
       const { Operation, Forwarded, LocalOnly } = request;
       if (LocalOnly && Operation !== 'list') {
         throw new CallError('argument error: LocalOnly can only be used for List operations');
       }
       const own = await parts.operate(request);
-      // The WAN pool is one for all; every other datacenter is asked for its own LAN pool.
+      // All datacenters share the WAN pool, so the other datacenters handle only their LAN pools.
       const others = Forwarded || LocalOnly ? [] : parts.others();
       const theirs = await Promise.all(
         others.map(async (Datacenter): Promise<readonly KeyringResponse[]> => {
@@ -58,15 +65,15 @@ function unanswered(datacenter: string, problem: string): KeyringResponse {
   };
 }
 
-/** The keyring of a server alone whose gossip is not encrypted. */
+/** The keyring operation of a standalone server without gossip encryption. */
 export function noKeyring(server: {
   readonly nodeName: string;
   readonly datacenter: string;
-  /** Whether it has a WAN pool. */
+  /** Whether the server has a WAN pool. */
   readonly wan: boolean;
 }): KeyringOperation {
   const { nodeName, datacenter } = server;
-  // oxlint-disable-next-line require-await -- the type is that of a question to other members
+  // oxlint-disable-next-line require-await -- the interface requires a promise
   return async ({ Operation, Key, Forwarded, LocalOnly }) => {
     const badKey = Operation === 'list' ? undefined : keyProblem(Key);
     const nothing = `${Operation === 'list' ? 'Keyring is empty' : 'No keyring to modify'} (encryption not enabled)`;

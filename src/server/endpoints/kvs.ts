@@ -1,5 +1,5 @@
 import { inTurns } from '../../interfaces/index.ts';
-/** `KVS.*`: the key/value store. */
+/** Handles `KVS.*`, the key/value store. */
 import type { ByteString } from '../../lib/index.ts';
 import { CallError, type DirEntry, kvOps, type QueryOptions } from '../../model/index.ts';
 import { namingKeys } from '../../state/index.ts';
@@ -54,7 +54,7 @@ export function kvsHandlers(endpoint: Endpoint): Handlers<'KVS.Apply' | 'KVS.Get
   };
 }
 
-/** One by one, as they are looked at. */
+/** Yields the keys lazily. */
 function* keysOf(entries: readonly DirEntry[]): Generator<ByteString, void> {
   for (const { Key } of entries) yield Key;
 }

@@ -1,6 +1,5 @@
 /**
- * `Operator.*`: the servers as operators see them. Who they are is in the configuration of consensus, what they are
- * called in gossip, and how they are autopilot has asked them.
+ * Handles `Operator.*`. Membership comes from the Raft configuration, node names from gossip and health from autopilot.
  */
 import { CallError, type RaftServer } from '../../model/index.ts';
 import { suffrage } from '../../raft/index.ts';
@@ -18,9 +17,9 @@ type Calls =
   | 'Operator.AutopilotSetConfiguration'
   | 'Operator.ServerHealth';
 
-/** Who is in the configuration and in nobody's sight. */
+/** The node name of a server that is in the Raft configuration but not in the gossip pool. */
 const unknownNode = '(unknown)';
-/** What is said of a server that gossip does not know: nearly all speak it. */
+/** The version reported for a server that is not in the gossip pool. Nearly all servers use it. */
 const raftProtocolVersion = '3';
 
 export function operatorHandlers(

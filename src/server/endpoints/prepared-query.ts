@@ -1,6 +1,6 @@
 /**
- * `PreparedQuery.*`: stored look-ups. What a query may say is checked here, before the log; names, sessions and
- * templates by the state, which alone knows them.
+ * Handles `PreparedQuery.*`. A query's fields are validated here, before it is proposed. Names, sessions and templates
+ * are validated by the state store, which has the necessary data.
  */
 import { GoDurationError, parseGoDuration } from '../../codec/index.ts';
 import { inTurns, type Random, selecting, shuffled } from '../../interfaces/index.ts';
@@ -25,7 +25,10 @@ const applySample: readonly string[] = ['prepared-query', 'apply'];
 const executeSample: readonly string[] = ['prepared-query', 'execute'];
 const explainSample: readonly string[] = ['prepared-query', 'explain'];
 const executeRemoteSample: readonly string[] = ['prepared-query', 'execute_remote'];
-/** How far down the asked-for node is looked for, to be put first: sorted by distance it is not further. */
+/**
+ * How many results are searched for the source node in order to move it first. Sorting by distance puts it within this
+ * range.
+ */
 const ownPlaceMax = 10;
 
 type PreparedQueryMethod =
@@ -49,7 +52,7 @@ export function preparedQueryHandlers(
     return query;
   };
 
-  /** The instances here that the query is after, in random order. */
+  /** Returns the matching instances of the local datacenter in random order. */
   const executeHere = async (query: PreparedQuery, forceConnect: boolean): Promise<PreparedQueryExecuteReply> => {
     const { Service, Connect } = query.Service;
     const isMesh = Connect || forceConnect;
@@ -66,7 +69,10 @@ export function preparedQueryHandlers(
     };
   };
 
-  /** Where the result is sorted from: the client's wish, else the query's; the special names are put in. */
+  /**
+   * Returns the node to sort by distance from. The request overrides the query's `Near`, and `_agent` and `_ip` are
+   * resolved.
+   */
   const sourceOf = (query: PreparedQuery, { Source, Agent }: PreparedQueryExecuteRequest): QuerySource => {
     const Datacenter = Source?.Datacenter || Agent.Datacenter;
     const node = Source?.Node || query.Service.Near;
@@ -117,7 +123,7 @@ export function preparedQueryHandlers(
         signal,
       );
     },
-    // oxlint-disable-next-line require-await -- as all calls it rejects; nothing here waits
+    // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
     'PreparedQuery.Explain': async (request) => {
       requireDatacenter(endpoint, request);
       return await timed(endpoint, explainSample, () =>
@@ -157,7 +163,7 @@ export function preparedQueryHandlers(
   }
 }
 
-/** An id nobody has. */
+/** Generates an unused ID. */
 function freshId(random: Random, isTaken: (id: string) => boolean): string {
   for (;;) {
     const id = random.uuid();
@@ -165,7 +171,9 @@ function freshId(random: Random, isTaken: (id: string) => boolean): string {
   }
 }
 
-/** What is wrong with a query to be stored, in the peer's words and order; null when nothing is. */
+/**
+ * Returns the first validation error of a query, with Consul's messages and order of checks, or null if it is valid.
+ */
 function queryProblem({ Name, Session, Template, Token, Service, DNS }: PreparedQuery): string | null {
   if (Name === '' && Session === '' && Template.Type === '') return 'Must be bound to a session';
   if (Token === hiddenQueryToken) {
@@ -189,7 +197,7 @@ function queryProblem({ Name, Session, Template, Token, Service, DNS }: Prepared
 
 type Instance = PreparedQueryExecuteReply['Nodes'][number];
 
-/** Whether an instance is healthy and has the tags and metadata the query asks for. */
+/** Returns a predicate for the instances that are healthy and match the query's tags and metadata. */
 function selects(query: ServiceQuery): (instance: Instance) => boolean {
   const ignored = new Set(query.IgnoreCheckIDs);
   const unwanted = query.OnlyPassing
@@ -212,7 +220,7 @@ function selects(query: ServiceQuery): (instance: Instance) => boolean {
   };
 }
 
-/** The instance on the node changes places with the first: others at the same distance must not come before it. */
+/** Swaps the instance on `node` to the front, so that it precedes other instances at the same distance. */
 function withFirst(instances: readonly Instance[], node: string): readonly Instance[] {
   const at = node === '' ? -1 : instances.slice(0, ownPlaceMax).findIndex(({ Node }) => Node.Node === node);
   if (at <= 0) return instances;

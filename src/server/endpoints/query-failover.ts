@@ -1,8 +1,9 @@
 import { type Clock, type Logger, sleep } from '../../interfaces/index.ts';
 /**
- * When a prepared query finds nobody at home it asks elsewhere: first the nearest other datacenters, then those it
- * names, each once, until one has an answer. One that is cut off says nothing for as long as gossip believes in it,
- * longer than DNS clients wait: the next is asked beside it.
+ * Implements failover for a prepared query that has no local results. The nearest datacenters are tried first and then
+ * the listed ones, each once, until one returns instances. A partitioned datacenter stays silent until gossip detects
+ * the failure, which takes longer than DNS clients wait. The next datacenter is therefore queried in parallel after a
+ * delay.
  */
 import type {
   PreparedQuery,
@@ -11,19 +12,24 @@ import type {
   PreparedQueryExecuteRequest,
 } from '../../model/index.ts';
 
-/** How long a datacenter is asked alone, ms: several round trips around the world. */
+/**
+ * The delay before the next datacenter is queried in parallel, in ms. It allows several round trips around the world.
+ */
 const patienceMs = 1_000;
 
-/** The way to other datacenters. */
+/** The interface for querying other datacenters. */
 export interface OtherDatacenters {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Those that are known, nearest first. */
+  /** Returns the other known datacenters, nearest first. */
   byDistance(): readonly string[];
   executeRemote(request: PreparedQueryExecuteRemoteRequest, signal: AbortSignal): Promise<PreparedQueryExecuteReply>;
 }
 
-/** @returns the first reply with instances, else that of the last datacenter, else `own`; counted are all that were asked. */
+/**
+ * Returns the first response that has instances, or else the last datacenter's response, or else `own`. `Failovers`
+ * counts all datacenters that were queried.
+ */
 export async function failOver(
   query: PreparedQuery,
   own: PreparedQueryExecuteReply,
@@ -34,10 +40,10 @@ export async function failOver(
   const { QueryIDOrName: _, Source: __, Agent: ___, ...options } = request;
   const settled = new AbortController();
   const { signal } = settled;
-  /** What was answered without instances, by place among the datacenters. */
+  /** The responses without instances, indexed by the datacenter's position. */
   const empty: (PreparedQueryExecuteReply | undefined)[] = [];
 
-  /** undefined when nobody has instances there. */
+  /** Resolves to undefined if the datacenter has no instances or the request fails. */
   const ask = async (Datacenter: string, place: number): Promise<PreparedQueryExecuteReply | undefined> => {
     try {
       const reply = await others.executeRemote({ ...options, Datacenter, Query: query }, signal);
@@ -66,7 +72,7 @@ export async function failOver(
   return { ...(found ?? empty.findLast((reply) => reply !== undefined) ?? own), Failovers: asked.length };
 }
 
-/** The first that is there; undefined when none will be. */
+/** Resolves to the first defined result, or to undefined if there is none. */
 async function firstFound<T>(answers: readonly Promise<T | undefined>[]): Promise<T | undefined> {
   const present = answers.map(async (answer) => {
     const value = await answer;

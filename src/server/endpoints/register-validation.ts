@@ -1,6 +1,6 @@
 /**
- * What `Catalog.Register` refuses, and what it fills in, before a command reaches the log: the log must say the same to
- * every server.
+ * Validates `Catalog.Register` requests and applies defaults before they are proposed, so that every server applies the
+ * same data.
  */
 import { multiErrorText } from '../../lib/index.ts';
 import {
@@ -19,8 +19,8 @@ import { isUuid } from '../../state/index.ts';
 const uuidLength = 36;
 
 /**
- * The request as it goes to the log.
- * @throws CallError with the peer's text.
+ * Returns the request in the form in which it is written to the log.
+ * @throws CallError with Consul's message.
  */
 export function validatedRegister(request: RegisterRequest): RegisterRequest {
   if (!request.Node) throw new CallError('Must provide node');
@@ -38,7 +38,7 @@ export function validatedRegister(request: RegisterRequest): RegisterRequest {
   };
 }
 
-/** @throws CallError when the node has no name, or an id that is none. */
+/** @throws CallError if the node has no name or an invalid ID. */
 export function requireNode({ Node, ID }: { readonly Node: string; readonly ID?: string }): void {
   if (!Node) throw new CallError('Must provide node');
   if (!ID) return;
@@ -46,7 +46,7 @@ export function requireNode({ Node, ID }: { readonly Node: string; readonly ID?:
   if (problem !== null) throw new CallError(`Bad node ID: ${problem}`);
 }
 
-/** In the words of the peer's parser. */
+/** Returns the error message of Consul's UUID parser, or null if the ID is valid. */
 function uuidProblem(id: string): string | null {
   if (isUuid(id)) return null;
   const bytes = Buffer.from(id).toString('latin1');
@@ -59,8 +59,8 @@ function uuidProblem(id: string): string | null {
 }
 
 /**
- * The service with what it leaves out filled in.
- * @throws CallError with the peer's text.
+ * Validates a service and applies defaults.
+ * @throws CallError with Consul's message.
  */
 export function requireService(service: Unindexed<NodeService>): Unindexed<NodeService> {
   if (service.ID && !service.Service) throw new CallError('Must provide service name with ID');
@@ -79,7 +79,7 @@ export function requireService(service: Unindexed<NodeService>): Unindexed<NodeS
 }
 
 function completedCheck(check: Unindexed<HealthCheck> | null, node: string): Unindexed<HealthCheck> {
-  // A list may come with a hole in it from the wire; the real server dies of that.
+  // A decoded list can contain null. Consul crashes on such a request.
   if (check === null || check === undefined) throw new CallError('Invalid check: the list has an empty element');
   return {
     ...check,
@@ -89,7 +89,7 @@ function completedCheck(check: Unindexed<HealthCheck> | null, node: string): Uni
   };
 }
 
-/** By the first of these that is given. */
+/** Derives the check type from the first of these fields that is set. */
 function typeOf(definition: HealthCheck['Definition']): string {
   if (definition.GRPC) return 'grpc';
   if (definition.HTTP) return 'http';

@@ -1,17 +1,19 @@
 /**
- * Narrowing an answer: node metadata, tags, filter expressions. None of them changes the answer's index. The outcome is
- * kept beside the list it was made from, so the same question about the same state gets the same list again, and what
- * is cached for a list keeps working for narrowed ones.
+ * Filters results by node metadata, tags and filter expressions. Filtering does not change the result's index. Filtered
+ * lists are cached per input list, so the same request on the same state returns the identical array and caches keyed
+ * on it stay valid.
  */
 import { compileFilter, type Filter, FilterError } from '../../codec/index.ts';
 import { type Clock, inTurns, selecting } from '../../interfaces/index.ts';
 import { CallError, type FilterFields, type Node } from '../../model/index.ts';
 
-/** Narrowed lists kept for one list; at more, they are dropped and made again. */
+/** The maximum number of cached results per input list. The cache is cleared when it is full. */
 const selectionsMax = 32;
-/** Compiled filter expressions kept per kind of record; at more, they are dropped and compiled again. */
+/** The maximum number of compiled expressions per record type. The cache is cleared when it is full. */
 const filtersMax = 256;
-/** Longer keys and expressions are not cached, so that the two counts above also bound memory (characters). */
+/**
+ * The maximum length of a cached key or expression, in characters. It makes the two limits above bound memory as well.
+ */
 const cachedKeyLengthMax = 1024;
 /** A counted repetition, which can be written with an escape, compiles to a program far larger than its text. */
 const mayExpand = /[{\\]/;
@@ -22,8 +24,8 @@ const selections = new WeakMap<readonly unknown[], Map<string, Selected<unknown>
 const filters = new WeakMap<FilterFields, Map<string, Filter>>();
 
 /**
- * `rows` without those for which `keep` is false; a promise when there are so many that others have their turn meanwhile.
- * @param key says everything that `keep` depends on besides the row; "" when nothing is to be left out.
+ * Returns the rows for which `keep` is true, or a promise if the list needs more than one time slice.
+ * @param key the cache key, which must cover every input of `keep` except the row. "" disables filtering.
  */
 export function select<T>(clock: Clock, rows: readonly T[], key: string, keep: (row: T) => boolean): Selected<T> {
   if (key === '') return rows;
@@ -45,8 +47,8 @@ export function select<T>(clock: Clock, rows: readonly T[], key: string, keep: (
 }
 
 /**
- * The predicate of an expression; undefined when there is none.
- * @throws CallError with the peer's text.
+ * Compiles an expression to a predicate. Returns undefined for an empty expression.
+ * @throws CallError with Consul's message.
  */
 export function filterOf(expression: string | undefined, fields: FilterFields): Filter | undefined {
   if (!expression) return undefined;
@@ -67,7 +69,7 @@ export function filterOf(expression: string | undefined, fields: FilterFields): 
   return filter;
 }
 
-/** @throws CallError for a filter that is wrong, or takes too long. */
+/** @throws CallError if the filter is invalid or exceeds its budget. */
 function orRefused<T>(filter: () => T): T {
   try {
     return filter();
@@ -79,19 +81,19 @@ function orRefused<T>(filter: () => T): T {
 
 type MetaFilters = Readonly<Record<string, string>> | null | undefined;
 
-/** The pairs as a list; undefined when there is none. */
+/** Returns the filters as key/value pairs, or undefined if there are none. */
 export function metaPairs(filters: MetaFilters): readonly (readonly [string, string])[] | undefined {
   if (!filters) return undefined;
   const pairs = Object.entries(filters);
   return pairs.length === 0 ? undefined : pairs;
 }
 
-/** Whether the metadata has every pair. */
+/** Returns whether the metadata contains every pair. */
 export function hasPairs(meta: Node['Meta'], pairs: readonly (readonly [string, string])[]): boolean {
   return meta !== null && pairs.every(([key, value]) => Object.hasOwn(meta, key) && meta[key] === value);
 }
 
-/** Whether a service has every tag, without regard to case. */
+/** Returns whether a service has every requested tag, ignoring case. */
 export function hasTags(tags: readonly string[] | null, wanted: readonly string[]): boolean {
   return wanted.every((tag) => tags?.some((own) => own.toLowerCase() === tag.toLowerCase()) ?? false);
 }

@@ -1,13 +1,13 @@
-/** `Session.*`: leases that hold locks. */
+/** Handles `Session.*`. A session is a lease that can hold locks. */
 import { formatGoDuration, GoDurationError, parseGoDuration } from '../../codec/index.ts';
 import type { Random } from '../../interfaces/index.ts';
 import { CallError, sessionBehaviors, type SessionRequest, type SessionSpecificRequest } from '../../model/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from '../endpoint-context.ts';
 import type { SessionTimers } from '../leader/session-timers.ts';
 
-/** Shortest TTL a session may have, ms (`session_ttl_min`). */
+/** The minimum session TTL, in ms (`session_ttl_min`). */
 export const sessionTtlMinMsDefault = 10_000;
-/** Longest TTL, ns. */
+/** The maximum session TTL, in ns. */
 const ttlNsMax = 24 * 3600e9;
 const nsPerMs = 1_000_000;
 const applySample: readonly string[] = ['session', 'apply'];
@@ -28,7 +28,7 @@ export function sessionHandlers(
     'Session.Apply': async (request) => {
       requireDatacenter(endpoint, request);
       const valid = validated(request, duties.ttlMinMs);
-      // The log must say the same to every server, so the leader makes the id.
+      // The leader generates the ID, so that applying the log entry is deterministic.
       const Session = valid.Op === 'create' ? { ...valid.Session, ID: unusedId() } : valid.Session;
       const command = { type: 'Session', request: { ...valid, Session } } as const;
       return await timed(endpoint, applySample, async () => (await log.propose(command)) ?? '');
@@ -71,7 +71,7 @@ export function sessionHandlers(
       return await timed(endpoint, renewSample, async () => {
         const { index, result } = store.session(idOf(request));
         if (result !== null) duties.timers.renew(result[0]);
-        // The peer leaves this reply's freshness empty.
+        // Consul leaves `LastContact` and `KnownLeader` unset in this response.
         return { Index: index, LastContact: 0, KnownLeader: false, Sessions: result };
       });
     },
@@ -82,7 +82,7 @@ function idOf(request: SessionSpecificRequest): string {
   return request.SessionID || request.Session || '';
 }
 
-/** @throws CallError with the peer's text. */
+/** @throws CallError with Consul's message. */
 function validated(request: SessionRequest, ttlMinMs: number): SessionRequest {
   const { Op, Session } = request;
   if (Op === 'destroy' && !Session.ID) throw new CallError('Must provide ID');

@@ -1,20 +1,21 @@
 import { type Clock, inTurns } from '../../interfaces/index.ts';
-/**
- * Sorting by network distance. Where there are no coordinates the order stays as it is, and so does the list itself.
- */
+/** Sorts results by network distance. If there are no coordinates, the input array is returned unchanged. */
 import { sorting } from '../../lib/index.ts';
 import type { QuerySource } from '../../model/index.ts';
 
 /**
- * Distances as seen from a node: another node's name → seconds, undefined when that is not known. undefined when the
- * node itself has no coordinate.
+ * Returns a function that gives the distance from `node` to another node in seconds, or undefined if the distance is
+ * unknown. Returns undefined if `node` itself has no coordinate.
  */
 export type DistancesFrom = (node: string) => ((node: string) => number | undefined) | undefined;
 
-/** No coordinates at all. */
+/** The distance function for a cluster without coordinates. */
 export const noDistances: DistancesFrom = () => undefined;
 
-/** Nearest first, stable; nodes of unknown distance last. A promise when others have their turn meanwhile. */
+/**
+ * Sorts rows stably, nearest first and unknown distances last. Returns a promise if that needs more than one time
+ * slice.
+ */
 export function sortNear<T>(
   {
     clock,

@@ -1,9 +1,9 @@
-/** `Status.*`: who leads and who takes part; any server answers, nothing blocks. */
+/** Handles `Status.*`, which reports the leader and the peers. Any server responds, and no method blocks. */
 import { type Endpoint, type Handlers, requireDatacenter } from '../endpoint-context.ts';
 
-/* oxlint-disable require-await -- a refusal must become a rejection, and nothing here waits */
+/* oxlint-disable require-await -- async turns a thrown error into a rejection */
 export function statusHandlers(endpoint: Endpoint): Handlers<'Status.Ping' | 'Status.Leader' | 'Status.Peers'> {
-  /** Here an empty name is ours, for old clients that send none. */
+  /** An empty datacenter means the local one, because old clients do not send it. */
   const check = (request: { readonly Datacenter?: string }): void => {
     if (request.Datacenter) requireDatacenter(endpoint, { Datacenter: request.Datacenter });
   };

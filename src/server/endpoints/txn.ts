@@ -1,4 +1,4 @@
-/** `Txn.*`: several operations together or not at all. */
+/** Handles `Txn.*`, which applies several operations atomically. */
 import { byteStringToUtf8, goQuote } from '../../lib/index.ts';
 import { CallError, isTxnRead, type TxnError, type TxnOp } from '../../model/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from '../endpoint-context.ts';
@@ -21,7 +21,7 @@ export function txnHandlers(endpoint: Endpoint): Handlers<'Txn.Apply' | 'Txn.Rea
     'Txn.Read': async (request) => {
       requireDatacenter(endpoint, request);
       return await timed(endpoint, readSample, async () => {
-        // It does not block, so its answer has no index.
+        // A read transaction does not support blocking, so its response has no index.
         const meta = queryMeta(endpoint, 0);
         const { ops, errors } = checked(endpoint, request.Ops ?? []);
         if (!ops.every(isTxnRead)) throw new CallError('Txn.Read takes operations that read; send writes to Txn.Apply');
@@ -32,7 +32,7 @@ export function txnHandlers(endpoint: Endpoint): Handlers<'Txn.Apply' | 'Txn.Rea
   };
 }
 
-/** The operations as they go to the log, and what is wrong with them before they do. */
+/** Returns the normalized operations and their validation errors. */
 function checked(
   endpoint: Endpoint,
   given: readonly TxnOp[],

@@ -1,14 +1,14 @@
-/** `Internal.EventFire`: a server sends an agent's user event to all members. */
+/** Handles `Internal.EventFire`, with which a server broadcasts an agent's user event to all members. */
 import { multiErrorText } from '../../lib/index.ts';
 import { CallError, userEventBytesMax, userEventPrefix } from '../../model/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
 
-/** Sends a message to every member of the datacenter, this one included. */
+/** Sends an event to every member of the datacenter, including this server. */
 export type BroadcastEvent = (name: string, payload: Uint8Array) => void;
 
 export function userEventHandlers(endpoint: Endpoint, broadcast: BroadcastEvent): Handlers<'Internal.EventFire'> {
   return {
-    // oxlint-disable-next-line require-await -- a refusal must become a rejection, and nothing here waits
+    // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
     'Internal.EventFire': async (request) => {
       requireDatacenter(endpoint, request);
       const name = userEventPrefix + request.Name;
