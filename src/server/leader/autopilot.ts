@@ -1,6 +1,6 @@
 /**
- * Autopilot: the leader watches how the servers are, lets new ones vote when they have been well for a while, and takes
- * dead ones out as long as the living can spare them.
+ * Implements autopilot. The leader monitors server health, promotes new servers to voters once they are stable, and
+ * removes dead servers if the remaining ones keep a quorum.
  */
 import { GoDurationError, parseGoDuration } from '../../codec/index.ts';
 import type { ConsulServer } from '../../gossip/index.ts';
@@ -18,17 +18,19 @@ import type { StateStore } from '../../state/index.ts';
 import { type LanServers, raftAddress } from '../lan-servers.ts';
 import type { Consensus } from '../log/command-log.ts';
 
-/** Between two questions after every server's health, ms; who asks more often does so only while answers change. */
+/**
+ * The interval between health polls, in ms. A shorter configured interval applies only while the results are changing.
+ */
 export const healthIntervalMsDefault = 2_000;
-/** Who answers later is not well, ms. */
+/** A server that takes longer than this to respond is unhealthy, in ms. */
 export const statsTimeoutMs = 1_000;
-/** Between two looks for servers to promote or to take out, ms. */
+/** The interval between scans for servers to promote or remove, in ms. */
 export const promotionIntervalMs = 10_000;
 
 const healthyGauge: readonly string[] = ['autopilot', 'healthy'];
 const toleranceGauge: readonly string[] = ['autopilot', 'failure_tolerance'];
 const nsPerMs = 1e6;
-/** `LastContact` of a server that says it never heard from a leader, ns. */
+/** The `LastContact` of a server that has never had contact with a leader, in ns. */
 const neverNs = -1;
 
 type Settings = Omit<AutopilotConfig, 'CreateIndex' | 'ModifyIndex'>;
@@ -41,18 +43,18 @@ export interface AutopilotParts {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly healthIntervalMs: number;
-  /** Asks a server how its log stands. */
+  /** Fetches a server's Raft statistics. */
   readonly statsOf: (server: ConsulServer) => Promise<ServerStats>;
-  /** Says on behalf of a failed server that it has left. */
+  /** Marks a failed server as left. */
   readonly forceLeave: (name: string) => Promise<void>;
 }
 
 export class Autopilot {
   readonly #parts: AutopilotParts;
-  /** Last health by the server's id. */
+  /** The latest health of each server, by ID. */
   #health: ReadonlyMap<string, ServerHealth> = new Map();
   #healthTimer: Timer | undefined;
-  /** Until the next question after health; grows while every server stays as it was. */
+  /** The delay until the next health poll. It increases while no server's health changes. */
   #healthPauseMs = 0;
   #promotionTimer: Timer | undefined;
   #isRunning = false;
@@ -78,7 +80,7 @@ export class Autopilot {
     this.#health = new Map();
   }
 
-  /** How the servers of the configuration were when last asked; empty on whoever does not lead. */
+  /** The health of the Raft peers at the last poll. The list is empty unless this server is the leader. */
   get health(): OperatorHealth {
     const { Servers } = this.#parts.log.configuration;
     const known = Servers.map(({ ID }) => this.#health.get(ID)).filter((one) => one !== undefined);
@@ -163,7 +165,7 @@ export class Autopilot {
     return log.lastIndex <= MaxTrailingLogs || LastIndex >= log.lastIndex - MaxTrailingLogs;
   }
 
-  // --- who takes part -----------------------------------------------------------------------------------------------
+  // --- membership ---
 
   #lookLater(): void {
     this.#promotionTimer = this.#parts.clock.after(promotionIntervalMs, () => {
@@ -188,7 +190,9 @@ export class Autopilot {
     }
   }
 
-  /** Takes out servers that failed, or that gossip does not know, unless too many are gone to do without them. */
+  /**
+   * Removes servers that have failed or are not in the gossip pool, unless so many are dead that the quorum is at risk.
+   */
   async removeDeadServers(): Promise<void> {
     if (!this.#isRunning || this.#isRemoving || !this.#settings.CleanupDeadServers) return;
     this.#isRemoving = true;

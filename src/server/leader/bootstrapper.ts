@@ -1,6 +1,6 @@
 /**
- * The first election of a new cluster: when as many servers as expected see each other, and none of them is part of a
- * cluster already, they become the first configuration, once.
+ * Bootstraps a new cluster. When the expected number of servers have joined and none belongs to an existing cluster,
+ * they become the initial Raft configuration. This happens only once.
  */
 import type { ConsulServer } from '../../gossip/index.ts';
 import { type Clock, type Logger, sleep } from '../../interfaces/index.ts';
@@ -8,11 +8,11 @@ import { suffrage } from '../../raft/index.ts';
 import { isAlive, type LanServers, raftAddress } from '../lan-servers.ts';
 import type { Consensus } from '../log/command-log.ts';
 
-/** How often a server is asked whether it has peers. */
+/** The maximum number of attempts to fetch a server's peers. */
 const asksMax = 6;
-/** Pause after the first try without an answer, ms; doubles with every further one. */
+/** The delay after the first failed attempt, in ms. It doubles with each further failure. */
 const askPauseMs = 1_000;
-/** Servers of lower versions have their address as id. */
+/** Servers with a lower Raft protocol version use their address as their ID. */
 const raftVersionWithIds = 3;
 
 export class Bootstrapper {
@@ -28,12 +28,15 @@ export class Bootstrapper {
   #isAsking = false;
 
   constructor(parts: {
-    /** Servers to wait for; 1 for a cluster of this server alone, 0 to wait until others take it in. */
+    /**
+     * The number of servers to wait for. 1 creates a single-server cluster, and 0 waits to be added to an existing
+     * cluster.
+     */
     readonly expect: number;
     readonly self: { readonly id: string; readonly address: string };
     readonly log: Consensus;
     readonly lan: LanServers;
-    /** Asks a server whom it has in its configuration. */
+    /** Fetches the peers in a server's Raft configuration. */
     readonly peersOf: (server: ConsulServer) => Promise<readonly string[]>;
     readonly clock: Clock;
     readonly logger: Logger;
@@ -48,7 +51,7 @@ export class Bootstrapper {
     this.#isDone = parts.expect <= 0;
   }
 
-  /** To be called at the start and whenever a server has joined. */
+  /** Bootstraps the cluster if possible. Call it at startup and whenever a server joins. */
   async attempt(): Promise<void> {
     if (this.#isDone || this.#isAsking) return;
     if (this.#log.lastIndex > 0 || this.#log.peers.length > 0) {
@@ -86,7 +89,7 @@ export class Bootstrapper {
       return;
     }
     this.#isDone = true;
-    // Somebody was faster: its entry has come, and is the same.
+    // Another server bootstrapped first, and its identical configuration entry has already arrived.
     if (this.#log.lastIndex > 0) return;
     const Servers = servers.map((server) => ({
       Suffrage: server.nonVoter ? suffrage.nonvoter : suffrage.voter,
@@ -99,7 +102,7 @@ export class Bootstrapper {
     await this.#log.bootstrap({ Servers });
   }
 
-  /** The servers to begin with; undefined when it is too early, or somebody waits for something else. */
+  /** Returns the initial servers, or undefined if too few have joined or their bootstrap settings conflict. */
   #candidates(): readonly ConsulServer[] | undefined {
     const servers = this.#lan.all.filter(isAlive);
     for (const { name, expect, bootstrap } of servers) {
@@ -119,7 +122,7 @@ export class Bootstrapper {
     return servers.filter(({ nonVoter }) => !nonVoter).length < this.#expect ? undefined : servers;
   }
 
-  /** Whoever does not answer at all is taken for one that has none. */
+  /** A server that never responds is treated as having no peers. */
   async #askedPeers(server: ConsulServer): Promise<readonly string[]> {
     for (let attempt = 1; attempt <= asksMax; attempt++) {
       try {

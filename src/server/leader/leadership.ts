@@ -1,31 +1,31 @@
 /**
- * A leader's reign, from the election to its loss: tell everybody, wait until everything of earlier leaders is applied,
- * take up the duties once, then bring the catalog in line with the members, one by one as gossip tells of them and all
- * of them every minute.
+ * Runs the leader loop from an election until leadership is lost. The leader announces itself, waits until the entries
+ * of earlier leaders are applied and starts its duties. It then reconciles the catalog with the gossip members,
+ * individually on each event and in full every minute.
  */
 import { type Clock, type Logger, type Metrics, sleep } from '../../interfaces/index.ts';
 import type { Consensus } from '../log/command-log.ts';
 
-/** Between two looks at all members, ms; also how often an idle leader writes a barrier. */
+/** The interval between full reconciliations, in ms. An idle leader also writes a barrier at this interval. */
 export const reconcileIntervalMs = 60_000;
-/** Members waiting to be looked at; beyond that the next look at all of them has to do. */
+/** The maximum number of queued member events. Further events are left to the next full reconciliation. */
 const pendingMax = 256;
-/** After duties that could not be taken up, ms, when nobody else can lead. */
+/** The delay before retrying when the duties fail to start and leadership cannot be transferred, in ms. */
 const establishRetryMs = 5_000;
-/** How often a leader that cannot do its duties tries to hand over. */
+/** The maximum number of attempts to transfer leadership after the duties fail to start. */
 const transferAttemptsMax = 3;
 
 const barrierSample: readonly string[] = ['leader', 'barrier'];
 const reconcileSample: readonly string[] = ['leader', 'reconcile'];
 const memberSample: readonly string[] = ['leader', 'reconcileMember'];
 
-/** What a leader does. Each may fail with what the log refuses. */
+/** The leader's duties. Each method can fail with an error from the log. */
 export interface Duties<Item> {
-  /** Says that this server leads now. */
+  /** Announces that this server is the new leader. */
   announce(): void;
-  /** Takes up the duties. */
+  /** Starts the duties. */
   establish(): Promise<void>;
-  /** Lays them down; also after `establish` failed half way. */
+  /** Stops the duties. It is also called after `establish` has partly failed. */
   revoke(): void;
   reconcileAll(signal: AbortSignal): Promise<void>;
   reconcileOne(item: Item): Promise<void>;
@@ -54,16 +54,19 @@ export class Leadership<Item> {
     this.#clock = parts.clock;
     this.#logger = parts.logger;
     this.#duties = parts.duties;
-    // A log that leads from the start has nobody before it.
+    // A log that starts as the leader has no entries from an earlier leader to apply.
     this.#isCaughtUp = parts.log.isLeader;
   }
 
-  /** Whether this server leads, nobody else can, and it has applied what earlier leaders acknowledged. */
+  /** Whether this server is the leader, holds the lease and has applied all entries that earlier leaders committed. */
   get isReady(): boolean {
     return this.#isCaughtUp && this.#log.isLeader && this.#log.isLeaseHeld;
   }
 
-  /** Follows the log from now on. Resolves when the first duties are done if it leads already, else at once. */
+  /**
+   * Subscribes to leadership changes. If this server is already the leader, it resolves after the first pass of the
+   * leader loop. Otherwise it resolves immediately.
+   */
   async start(): Promise<void> {
     this.#unsubscribe ??= this.#log.onLeadership(() => this.#follow());
     this.#follow();
@@ -76,12 +79,12 @@ export class Leadership<Item> {
     this.#end();
   }
 
-  /** Looks at a member soon. */
+  /** Queues a member for reconciliation. */
   enqueue(item: Item): void {
     this.#reign?.enqueue(item);
   }
 
-  /** Takes the duties up anew, after the state was replaced. */
+  /** Restarts the duties after the state has been replaced. */
   reestablish(): void {
     this.#reign?.reestablish();
   }
@@ -122,14 +125,14 @@ interface ReignParts<Item> {
   readonly metrics: Metrics;
   readonly duties: Duties<Item>;
   readonly onCaughtUp: () => void;
-  /** Until then something of the last reign may go on. */
+  /** Resolves when the previous leader loop has finished. */
   readonly after: Promise<void>;
 }
 
 class Reign<Item> {
-  /** Settles when the duties were taken up, and all members looked at, for the first time, or that failed. */
+  /** Settles when the duties have started and the first full reconciliation is complete, or when either fails. */
   readonly begun: Promise<void>;
-  /** Resolves when nothing of this reign goes on any more. */
+  /** Resolves when this loop has finished all its work. */
   readonly done: Promise<void>;
   readonly #parts: ReignParts<Item>;
   readonly #ended = new AbortController();
@@ -151,7 +154,7 @@ class Reign<Item> {
   }
 
   reestablish(): void {
-    // Those of before are laid down first: each must be taken up once.
+    // Stop the running duties first, so that none is started twice.
     if (this.#isEstablished) this.#parts.duties.revoke();
     this.#isEstablished = false;
     this.#wake();
@@ -167,7 +170,7 @@ class Reign<Item> {
     await this.#pass();
   }
 
-  /** One round: everything is applied, the duties are taken up, all members looked at. */
+  /** Runs one pass: writes a barrier, starts the duties if necessary and reconciles all members. */
   async #pass(): Promise<void> {
     await this.#establish();
     const { signal } = this.#ended;
@@ -180,7 +183,7 @@ class Reign<Item> {
     if (this.#ended.signal.aborted) return;
     onCaughtUp();
     if (this.#isEstablished) return;
-    // Set before: whoever asks for them anew meanwhile gets them anew.
+    // The flag is set first, so that a `reestablish` call during `establish` is not lost.
     this.#isEstablished = true;
     try {
       await duties.establish();
@@ -189,7 +192,7 @@ class Reign<Item> {
       duties.revoke();
       throw error;
     }
-    // What was taken up after the end has to be laid down again.
+    // If leadership was lost during `establish`, stop the duties that were started afterwards.
     if (this.#ended.signal.aborted) duties.revoke();
   }
 
@@ -210,7 +213,7 @@ class Reign<Item> {
     }
   }
 
-  /** Looks at members as they come, until it is time to look at all. */
+  /** Reconciles queued members until the next full reconciliation is due. */
   async #reconcileUntil(dueMs: number): Promise<void> {
     const { clock, logger, duties } = this.#parts;
     while (!this.#ended.signal.aborted && this.#isEstablished) {
@@ -249,7 +252,7 @@ class Reign<Item> {
     });
   }
 
-  /** @returns whether another server is to lead. */
+  /** @returns whether leadership was transferred. */
   async #handOver(): Promise<boolean> {
     const { log, logger } = this.#parts;
     for (let attempt = 1; attempt <= transferAttemptsMax; attempt++) {

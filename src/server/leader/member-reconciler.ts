@@ -1,7 +1,4 @@
-/**
- * The leader's look at members: what gossip says of them becomes rows of the catalog and, for servers, places in the
- * configuration of consensus.
- */
+/** Reconciles gossip members with the catalog and, for servers, with the Raft configuration. It runs on the leader. */
 import { type ConsulServer, clientRole } from '../../gossip/index.ts';
 import { type Clock, inTurns, type Logger, pacer, selecting } from '../../interfaces/index.ts';
 import { consulServiceId, type Member, memberStatus, type Node, serfHealthCheckId } from '../../model/index.ts';
@@ -10,16 +7,19 @@ import { isAlive, type LanServers, raftAddress } from '../lan-servers.ts';
 import type { Consensus } from '../log/command-log.ts';
 import { reconciledMember, reconcileMember, type ReconciledMember } from './member-to-catalog.ts';
 
-/** Something gossip said about a member. */
+/** A gossip event about a member. */
 export interface MemberNews {
   readonly member: Member;
-  /** It was forgotten: nobody will hear of it again. */
+  /** Whether gossip has removed the member from its list, so that no further events will follow. */
   readonly isReaped: boolean;
 }
 
-/** Fewer servers than this get along without having their own leader reconciled into the configuration. */
+/** With fewer servers than this, the leader does not reconcile its own entry in the Raft configuration. */
 const selfReconcileServersMin = 3;
-/** Below it, servers of that age are added as voters right away; autopilot promotes those of this one. */
+/**
+ * The first Raft protocol version with autopilot promotion. If any server is older, new servers are added directly as
+ * voters.
+ */
 const autopilotRaftVersion = 3;
 
 export class MemberReconciler {
@@ -40,7 +40,7 @@ export class MemberReconciler {
     readonly lan: LanServers;
     readonly clock: Clock;
     readonly logger: Logger;
-    /** A server has come: a dead one may be what it replaces. */
+    /** Called when a server is added, because it may replace a dead server. */
     readonly onServerAdded: () => void;
   }) {
     this.#datacenter = parts.datacenter;
@@ -54,8 +54,8 @@ export class MemberReconciler {
   }
 
   /**
-   * Every member and, unless they may still come, every node that was one.
-   * @param members says who they are now: some come while the others are looked at.
+   * Reconciles every member. Unless `othersMayCome` is set, it also deregisters the nodes that are no longer members.
+   * @param members returns the current members, which can change during the pass.
    */
   async all(members: () => readonly Member[], signal: AbortSignal, othersMayCome = false): Promise<void> {
     const paced = pacer(this.#clock);
@@ -80,7 +80,7 @@ export class MemberReconciler {
     }
   }
 
-  /** Nodes that were members and are none of these. */
+  /** Returns the catalog nodes that were once gossip members and are not in `members`. */
   async #nodesWithout(members: readonly Member[]): Promise<readonly Node[]> {
     const known = namesOf(members);
     const making = this.#store.making('nodes');
@@ -90,14 +90,14 @@ export class MemberReconciler {
     return await inTurns(this.#clock, selecting(this.#store.nodes().result, wasMember));
   }
 
-  /** @throws CallError when a command fails, as for a name that another live node has. */
+  /** @throws CallError if a command fails, for example because another live node has the same name. */
   async one({ member, isReaped }: MemberNews): Promise<void> {
     const server = this.#lan.serverOf(member);
     const isClient = member.Tags['role'] === clientRole && member.Tags['dc'] === this.#datacenter;
     if (!isClient && (server === undefined || server.segment !== '')) return;
     const { Status } = member;
     if (isReaped || Status === memberStatus.left) {
-      // Our own departure is for the next leader to note.
+      // The next leader deregisters this server.
       if (member.Name === this.#nodeName) return;
       if (server !== undefined) await this.#removeFromRaft(server.id);
       await this.#write({ name: member.Name, address: member.Addr, id: '', status: 'left' });
@@ -111,12 +111,12 @@ export class MemberReconciler {
   async #write(member: ReconciledMember): Promise<void> {
     const command = reconcileMember(this.#store, this.#datacenter, member);
     if (command === undefined) return;
-    // Gossip has said it.
+    // The gossip layer has already logged the event, so the debug level is enough.
     this.#logger.debug('reconciling member', { node: member.name, status: member.status });
     await this.#log.propose(command);
   }
 
-  /** The catalog still has a node that gossip knows nothing of any more. */
+  /** Removes a catalog node that is no longer in the gossip pool. */
   async #forgotten(name: string, address: string): Promise<void> {
     const service = this.#store.nodeService(name, consulServiceId);
     if (service !== undefined) {
@@ -160,7 +160,7 @@ export class MemberReconciler {
   }
 }
 
-/** As the catalog compares them. */
+/** Returns lower-case names, because the catalog ignores case. */
 function namesOf(members: readonly Member[]): ReadonlySet<string> {
   return new Set(members.map(({ Name }) => Name.toLowerCase()));
 }

@@ -1,7 +1,6 @@
 /**
- * Reconcile: what gossip knows about a member becomes what the catalog says about it. The leader writes the row, the
- * `serfHealth` check and, for servers, the `consul` service; it writes nothing that is there already, so that a full
- * pass over the members costs no log entries.
+ * Converts a gossip member to a catalog command. The leader writes the node, its `serfHealth` check and, for servers,
+ * the `consul` service. Unchanged members produce no command, so a full reconciliation normally adds no log entries.
  */
 import type { ConsulServer } from '../../gossip/index.ts';
 import {
@@ -22,20 +21,23 @@ import {
 } from '../../model/index.ts';
 import type { Command, StateStore } from '../../state/index.ts';
 
-/** A member of the gossip pool as the catalog needs it. */
+/** The fields of a gossip member that the catalog needs. */
 export interface ReconciledMember {
   readonly name: string;
   readonly address: string;
-  /** Tag `id`; "" when the member has none. */
+  /** The member's `id` tag, or "" if it has none. */
   readonly id: string;
   readonly status: 'alive' | 'failed' | 'left';
-  /** For servers. */
+  /** Set only for servers. */
   readonly server?: { readonly port: number; readonly meta: Readonly<Record<string, string>> };
 }
 
 const serfHealthFailedOutput = 'Agent not live or unreachable';
 
-/** A member as the catalog needs it. @param server what it is, if it is one. */
+/**
+ * Extracts the catalog fields of a member.
+ * @param server the parsed server, if the member is one.
+ */
 export function reconciledMember(member: Member, server: ConsulServer | undefined): ReconciledMember {
   return {
     name: member.Name,
@@ -46,10 +48,10 @@ export function reconciledMember(member: Member, server: ConsulServer | undefine
   };
 }
 
-/** Metadata of the service `consul`. */
+/** Returns the metadata of the `consul` service. */
 function serverMeta(member: Member, server: ConsulServer): Readonly<Record<string, string>> {
   return {
-    // The peer never says anything else.
+    // Consul always reports "false".
     non_voter: 'false',
     raft_version: String(server.raftVersion),
     serf_protocol_current: String(member.ProtocolCur),
@@ -59,7 +61,7 @@ function serverMeta(member: Member, server: ConsulServer): Readonly<Record<strin
   };
 }
 
-/** The command that brings the catalog in line with the member; undefined when it is already. */
+/** Returns the command that updates the catalog to match the member, or undefined if it already matches. */
 export function reconcileMember(store: StateStore, datacenter: string, member: ReconciledMember): Command | undefined {
   const row = store.node(member.name);
   if (member.status === 'left') {
@@ -69,8 +71,9 @@ export function reconcileMember(store: StateStore, datacenter: string, member: R
   const status = alive ? 'passing' : 'critical';
   if (row === undefined && !alive) return undefined;
   const { server } = member;
-  // Between this look and the write the agent may tell of itself. The peer's leader then takes its metadata away again,
-  // until the agent's next full sync; who creates a node without changing one does not.
+  // The agent may register itself between this read and the write. Consul's leader then erases the node's metadata
+  // until the agent's next full sync. `SkipNodeUpdate` avoids that: it creates a missing node but does not change an
+  // existing one.
   const isHere = row?.Datacenter === datacenter;
   const isNodeRight = row === undefined || (isHere && row.Address === member.address && row.ID === member.id);
   const unchanged =
@@ -84,7 +87,7 @@ export function reconcileMember(store: StateStore, datacenter: string, member: R
     Node: member.name,
     ID: member.id,
     Address: member.address,
-    // What the agent wrote about itself stays; of a failed member only the check is written.
+    // The agent's own node data is preserved. For a failed member, only the check is written.
     TaggedAddresses: (alive && row?.TaggedAddresses) || null,
     NodeMeta: (alive && row?.Meta) || null,
     Service: alive && server !== undefined ? consulService(server) : null,

@@ -1,6 +1,7 @@
 /**
- * A session with a TTL has to be renewed. The leader keeps one timer for each and destroys it when twice the TTL has
- * passed: the second half is grace for slow networks and for a change of leader, which starts all timers anew.
+ * Expires sessions that are not renewed. The leader keeps a timer for each session with a TTL and destroys the session
+ * after twice the TTL. The second half is a grace period for slow networks and for a leader change, which restarts all
+ * timers.
  */
 import { parseGoDurationMs } from '../../codec/index.ts';
 import type { Clock, Logger, Metrics, Timer } from '../../interfaces/index.ts';
@@ -8,11 +9,11 @@ import type { Session } from '../../model/index.ts';
 import type { SessionChange, StateStore } from '../../state/index.ts';
 import type { CommandLog } from '../log/command-log.ts';
 
-/** A session ends this many TTLs after its last renewal. */
+/** A session expires this many TTLs after its last renewal. */
 export const ttlsUntilEnd = 2;
-/** How often destroying an expired session is tried. */
+/** The maximum number of attempts to destroy an expired session. */
 export const destroyAttemptsMax = 6;
-/** Pause after the first failed attempt, ms; doubles with every further one. */
+/** The delay after the first failed attempt, in ms. It doubles with each further failure. */
 export const destroyRetryMs = 10_000;
 
 const activeGauge: readonly string[] = ['session_ttl', 'active'];
@@ -25,7 +26,7 @@ export class SessionTimers {
   readonly #logger: Logger;
   readonly #metrics: Metrics;
   readonly #datacenter: string;
-  /** By lower-cased session id; one for each session with a TTL. */
+  /** One timer for each session with a TTL, keyed by lower-case session ID. */
   readonly #timers = new Map<string, Timer>();
   #unsubscribe: (() => void) | undefined;
 
@@ -45,7 +46,7 @@ export class SessionTimers {
     this.#datacenter = options.datacenter;
   }
 
-  /** Takes up the duty: every session gets its whole time. */
+  /** Starts a full-length timer for every session. */
   start(): void {
     this.#unsubscribe ??= this.#store.onSessionChange((change) => this.#follow(change));
     for (const session of this.#store.sessions().result) this.renew(session);
@@ -58,9 +59,9 @@ export class SessionTimers {
     this.#timers.clear();
   }
 
-  /** Starts the session's time anew. */
+  /** Restarts the session's timer. */
   renew(session: Session): void {
-    // Whoever does not lead keeps no time.
+    // Only the leader runs timers.
     if (this.#unsubscribe === undefined) return;
     const ttlMs = session.TTL === '' ? 0 : parseGoDurationMs(session.TTL);
     if (ttlMs > 0) this.#set(session.ID, ttlsUntilEnd * ttlMs, () => this.#expire(session.ID, 1));
@@ -86,7 +87,7 @@ export class SessionTimers {
     this.#showActive();
   }
 
-  /** When it works, the session's end clears its timer. */
+  /** Destroys an expired session. On success, the resulting session change event clears the timer. */
   async #expire(id: string, attempt: number): Promise<void> {
     const startMs = this.#clock.monotonicMs();
     try {

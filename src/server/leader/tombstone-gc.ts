@@ -1,15 +1,15 @@
 /**
- * Deleted keys are remembered long enough for every watcher of their prefix to notice, then forgotten. The leader keeps
- * one timer per half minute in which something was deleted, and when it is over, tells all servers up to which index to
- * forget.
+ * Garbage-collects KV tombstones, which are kept long enough for every watcher of a prefix to notice a deletion. The
+ * leader keeps one timer for each half minute that had a deletion. When a timer fires, the leader proposes to reap all
+ * tombstones up to its index.
  */
 import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
 import { type StateStore, watchKeys } from '../../state/index.ts';
 import type { CommandLog } from '../log/command-log.ts';
 
-/** How long a deletion is remembered, ms: half as long again as the longest blocking query. */
+/** How long a tombstone is kept, in ms. This is 1.5 times the longest blocking query. */
 export const tombstoneTtlMs = 15 * 60_000;
-/** Deletions within so much time share a timer, ms. */
+/** Deletions within this window share a timer, in ms. */
 export const tombstoneGranularityMs = 30_000;
 
 export class TombstoneGc {
@@ -18,7 +18,9 @@ export class TombstoneGc {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #datacenter: string;
-  /** Due time (monotonic ms) → greatest index to forget then. At most ttl / granularity + 1 of them. */
+  /**
+   * Maps a due time (monotonic ms) to the highest index to reap then. There are at most ttl / granularity + 1 entries.
+   */
   readonly #slots = new Map<number, { index: number; readonly timer: Timer }>();
   #cancelWatch: (() => void) | undefined;
 
@@ -36,7 +38,7 @@ export class TombstoneGc {
     this.#datacenter = options.datacenter;
   }
 
-  /** Begins, with whatever the log holds already. */
+  /** Starts collecting, including the tombstones that already exist. */
   start(): void {
     if (this.#store.tombstoneIndex > 0) this.#hint(this.#log.lastIndex);
     this.#watch();
@@ -78,7 +80,7 @@ export class TombstoneGc {
       const request = { Datacenter: this.#datacenter, Op: 'reap', ReapIndex: slot.index } as const;
       await this.#log.propose({ type: 'Tombstone', request });
     } catch (error) {
-      // The next deletion's timer forgets these as well.
+      // The timer of the next deletion also reaps these tombstones.
       this.#logger.warn('failed to reap tombstones', { index: slot.index, error });
     }
   }
