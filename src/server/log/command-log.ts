@@ -1,19 +1,19 @@
 /**
- * The one way to change replicated state: propose a command to the log, get its result when it has been applied.
- * Endpoints know this port only; behind it stands one process's memory, or consensus among servers.
+ * The only interface for changing replicated state. A caller proposes a command and receives its result once it has
+ * been applied. Endpoints depend only on this interface, which is implemented in memory and with Raft.
  */
 import type { Configuration, SnapshotMeta } from '../../raft/index.ts';
 import type { CommandName, CommandOf, CommandResult } from '../../state/index.ts';
 
-/** Age of the last contact of a server that never had one: as long ago as can be said. */
+/** The last-contact age of a server that has never had contact with a leader. */
 export const neverHeardNs = Number.MAX_SAFE_INTEGER;
 
 export interface CommandLog {
   /**
-   * Appends the command and resolves with its result once it is durable and applied here. Proposals of one caller are
-   * applied in the order they were made.
-   * @throws CallError the command's own failure (it consumed an index and changed nothing), or `No cluster leader` when
-   * it was not taken; with other texts of consensus it may still come true.
+   * Appends the command and resolves with its result once it is durable and applied locally. The proposals of one
+   * caller are applied in order.
+   * @throws CallError if the command failed (it consumed an index and changed nothing), or `No cluster leader` if it
+   * was not accepted. After any other Raft error, the command may still be committed.
    */
   propose<T extends CommandName>(command: CommandOf<T>): Promise<CommandResult<T>>;
   /** Index of the last entry in the log. */
@@ -22,54 +22,62 @@ export interface CommandLog {
   readonly lastTerm: number;
   /** Whether this server may propose. */
   readonly isLeader: boolean;
-  /** `host:port` of the leader; "" when there is none. */
+  /** The leader's `host:port`, or "" if there is no leader. */
   readonly leaderAddress: string;
   /** `host:port` of every server in the configuration. */
   readonly peers: readonly string[];
-  /** Who takes part, committed or not; empty before the first bootstrap. */
+  /** The latest Raft configuration, which may be uncommitted. It is empty before the bootstrap. */
   readonly configuration: Configuration;
-  /** Index of the configuration in force. */
+  /** The log index of the current configuration. */
   readonly configurationIndex: number;
   /** The leader's term. */
   readonly term: number;
   /**
-   * Takes a server out of the configuration, by its id.
-   * @throws CallError when no voter would be left, or no leader is there to do it.
+   * Removes a server from the configuration by its ID.
+   * @throws CallError if no voter would remain or there is no leader.
    */
   removeServer(id: string): Promise<void>;
-  /** Nanoseconds since this server heard from the leader; 0 on the leader, {@link neverHeardNs} when it never did. */
+  /**
+   * The time since the last contact with the leader, in ns. It is 0 on the leader and {@link neverContactedNs} if there
+   * was none.
+   */
   readonly lastContactNs: number;
 }
 
-/** An archive's state: with its place in the log, as often as it is read. */
+/** A state snapshot with its log position. Its data can be read repeatedly. */
 export interface SavedState {
   readonly meta: SnapshotMeta;
-  /** The state from its start; `meta.Size` bytes. */
+  /** Streams the state from the beginning. It has `meta.Size` bytes. */
   readonly pieces: () => AsyncIterable<Uint8Array>;
 }
 
-/** The log with all that servers do to agree on it; the leader's duties and snapshots stand on this. */
+/** Extends the log with the consensus operations that leader duties and snapshots need. */
 export interface Consensus extends CommandLog {
   /**
-   * Whether no other server can lead yet, as far as this leader's clock tells: one that was frozen takes itself for the
-   * leader until it has looked at the time.
+   * Whether the leader lease is still valid by this server's clock, so that no other server can be the leader. A frozen
+   * leader keeps its role after it resumes until it checks the time.
    */
   readonly isLeaseHeld: boolean;
-  /** Resolves when everything before it is applied here; leader only. */
+  /** Resolves when all earlier entries are applied locally. Only the leader can call it. */
   barrier(): Promise<void>;
-  /** Resolves when a majority has vouched, after this call, that this server leads and its state is up to date. */
+  /**
+   * Resolves when a quorum has confirmed, after this call, that this server is the leader and its state is up to date.
+   */
   verifyLeader(): Promise<void>;
   addVoter(id: string, address: string): Promise<void>;
   addNonvoter(id: string, address: string): Promise<void>;
-  /** Hands leadership to the voter with this ID, or to the one that is furthest. */
+  /** Transfers leadership to the voter with this ID, or by default to the most up-to-date voter. */
   transferLeadership(to?: string): Promise<void>;
-  /** Gives a new cluster its first configuration. */
+  /** Writes the initial configuration of a new cluster. */
   bootstrap(configuration: Configuration): Promise<void>;
-  /** Calls `listener` after every change of leader or of this server's role. @returns ends that. */
+  /**
+   * Calls `listener` whenever the leader or this server's role changes.
+   * @returns a function that unsubscribes.
+   */
   onLeadership(listener: () => void): () => void;
-  /** The state as of now, on the leader including everything acknowledged before. */
+  /** Returns a snapshot of the current state. On the leader, it includes every acknowledged write. */
   save(): Promise<SavedState>;
-  /** Replaces the state of the whole cluster; leader only. Resolves when a majority has it. */
+  /** Replaces the state of the whole cluster and resolves when a quorum has it. Only the leader can call it. */
   restore(archive: SavedState): Promise<void>;
   /** The `raft` section of `info`. */
   stats(): Readonly<Record<string, string>>;

@@ -1,4 +1,4 @@
-/** How long commands take to be applied, by kind (`raft.fsm.apply`, `fsm.*`), whichever log they come from. */
+/** Records how long commands take to apply, by type (`raft.fsm.apply`, `fsm.*`), for both log implementations. */
 import type { Clock, Logger, Metrics } from '../../interfaces/index.ts';
 import type { LogEntry, StateMachine } from '../../raft/index.ts';
 import {
@@ -35,7 +35,7 @@ export function sampleCommand(metrics: Metrics, { type, request }: Command, took
   metrics.sample(commandSamples[type], tookMs, labels);
 }
 
-/** The state that consensus replicates, with a watch in its hand. */
+/** Wraps the replicated state machine and times each command. */
 export class MeasuredState implements StateMachine {
   readonly #state: ReplicatedState;
   readonly #clock: Clock;
@@ -62,7 +62,7 @@ export class MeasuredState implements StateMachine {
     if (result instanceof CommandFaultError) {
       this.#logger?.error('Skipped a log entry that cannot be applied', { index: entry.Index, error: result });
     }
-    // A chunk that is not the last is no command yet.
+    // A chunked command is complete only after its last chunk.
     if (this.#command !== undefined) {
       sampleCommand(this.#metrics, this.#command, this.#clock.monotonicMs() - startMs);
     }

@@ -1,7 +1,7 @@
 import type { Clock, Metrics } from '../../interfaces/index.ts';
 /**
- * The log of a single server without a disk (`-dev`): nobody to agree with and nothing to keep, so a command is applied
- * the moment it is proposed.
+ * The in-memory log of a single server (`-dev`). It has no peers and no persistence, so it applies each command
+ * immediately.
  */
 import { CallError } from '../../model/index.ts';
 import { type Configuration, snapshotMeta, suffrage } from '../../raft/index.ts';
@@ -20,15 +20,15 @@ import { sampleCommand } from './fsm-metrics.ts';
 
 const applyCounter: readonly string[] = ['raft', 'apply'];
 /**
- * The first command's index. As in a log with consensus, whose first entry is its configuration, no command has 1: that
- * is the index of an answer about nothing, and what is created first must be greater.
+ * The index of the first command. As in Raft, where entry 1 is the configuration, no command has the index 1. Empty
+ * results use that index, so the first write must have a greater one.
  */
 const firstIndex = 2;
 
-/** A log that began with its configuration and was handed to its only server in the first election. */
+/** The term that a single Raft server has after its bootstrap and first election. */
 const term = 2;
 
-/** What is made anew at each start; the effect of other commands people expect to find again. */
+/** The commands whose data is recreated at each start. Users expect the data of all other commands to persist. */
 const derived: ReadonlySet<CommandName> = new Set([
   'Register',
   'Deregister',
@@ -56,8 +56,8 @@ export class MemoryLog implements Consensus {
   #onKeepsake: (() => void) | undefined;
 
   /**
-   * @param options.id of this server.
-   * @param options.address `host:port` of this server.
+   * @param options.id this server's ID.
+   * @param options.address this server's `host:port`.
    */
   constructor(options: {
     readonly store: StateStore;
@@ -75,7 +75,7 @@ export class MemoryLog implements Consensus {
     this.#metrics = options.metrics;
   }
 
-  /** Calls back once, with the next command whose effect people expect to find again after a restart. */
+  /** Calls `callback` once, on the next command whose data users expect to survive a restart. */
   onKeepsake(callback: () => void): void {
     this.#onKeepsake = callback;
   }
@@ -84,7 +84,7 @@ export class MemoryLog implements Consensus {
     return this.#store.lastIndex;
   }
 
-  // oxlint-disable-next-line require-await -- a failure must become a rejection, and nothing here waits
+  // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
   async propose<T extends CommandName>(command: CommandOf<T>): Promise<CommandResult<T>> {
     const startMs = this.#clock.monotonicMs();
     // The decoded command is applied, so that the state holds exactly what a log or a snapshot would hold.
@@ -124,7 +124,7 @@ export class MemoryLog implements Consensus {
     return () => undefined;
   }
 
-  /** The state is kept as of now, whole: who has no disk has room for it. */
+  /** Buffers the whole snapshot in memory, which is acceptable for a server that keeps all its state there. */
   async save(): Promise<SavedState> {
     const pieces = [...writeSnapshot(this.#store.snapshot(), new Map())];
     const size = pieces.reduce((sum, piece) => sum + piece.length, 0);

@@ -1,7 +1,7 @@
 import { type Clock, type Metrics, type Random, sleep } from '../../interfaces/index.ts';
 /**
- * The log of servers that agree: commands become entries of raft's log, cut into chunks where they are large, and what
- * raft says about leadership becomes what callers of a server understand.
+ * Implements the command log with Raft. Commands become log entries, large commands are split into chunks, and Raft
+ * errors are translated to RPC errors.
  */
 import { CallError } from '../../model/index.ts';
 import {
@@ -34,13 +34,13 @@ const commitSample: readonly string[] = ['raft', 'commitTime'];
 
 export const noClusterLeader = 'No cluster leader';
 
-/** Between two looks whether a snapshot that is being taken is there, ms, and how often. */
+/** The polling interval (in ms) and the attempt limit while waiting for a snapshot in progress. */
 const snapshotPauseMs = 100;
 const snapshotAttemptsMax = 600;
 
 export interface RaftLogOptions {
   readonly node: RaftNode;
-  /** Where the node writes its snapshots. */
+  /** The store to which the Raft node writes its snapshots. */
   readonly snapshots: SnapshotStore;
   readonly clock: Clock;
   readonly random: Random;
@@ -52,7 +52,7 @@ export class RaftLog implements Consensus {
   readonly #snapshots: SnapshotStore;
   readonly #clock: Clock;
   readonly #metrics: Metrics;
-  /** Of the last command: begun at random, so that no other leader's are like it. */
+  /** The operation ID of the last command. It starts at a random value to avoid collisions with other leaders. */
   #operation: bigint;
   #role: Role | undefined;
 
@@ -103,7 +103,8 @@ export class RaftLog implements Consensus {
     const { bytes } = prepareCommand(command as Command);
     this.#metrics.count(applyCounter);
     this.#operation = BigInt.asUintN(64, this.#operation + 1n);
-    // All at once: they get into the log side by side in one term, so that no server forgets the first ones of them.
+    // All chunks are proposed synchronously, so that they are adjacent and in one term. Servers discard partial
+    // commands from earlier terms.
     const proposed = chunksOf(bytes, this.#operation).map(({ data, extensions }) =>
       this.#node.propose(data, extensions),
     );
@@ -145,7 +146,8 @@ export class RaftLog implements Consensus {
   }
 
   async save(): Promise<SavedState> {
-    // A snapshot ends with a command or a barrier: behind one everything is in it, who takes part as well.
+    // A snapshot must end at a command or a barrier. After a barrier it includes everything, also configuration
+    // changes.
     if (this.#node.isLeader) await this.barrier();
     const meta = await this.#newestSnapshot();
     return { meta, pieces: () => this.#snapshots.read(meta) };
@@ -155,7 +157,7 @@ export class RaftLog implements Consensus {
     await translated(this.#node.restore({ index: meta.Index, pieces }));
   }
 
-  /** Counts changes of role; a follower that follows somebody else is none. */
+  /** Counts role changes. A follower that switches to another leader is not counted. */
   #countRole(role: Role): void {
     if (role === this.#role) return;
     this.#role = role;
@@ -170,7 +172,7 @@ export class RaftLog implements Consensus {
         if (!(error instanceof RaftError)) throw error;
         const [newest] = await this.#snapshots.list();
         if (newest !== undefined && newest.Index >= this.#node.appliedIndex) return newest;
-        // Another one is being taken, or the last entries are not of a kind that a snapshot can end with.
+        // Another snapshot is in progress, or a snapshot cannot end at the latest entries.
         if (attempt === snapshotAttemptsMax) throw new CallError(error.message, { cause: error });
         await sleep(this.#clock, snapshotPauseMs);
       }
@@ -178,7 +180,10 @@ export class RaftLog implements Consensus {
   }
 }
 
-/** Failures of raft as failures of a call. What was not taken at all may be tried again on another server. */
+/**
+ * Converts Raft errors to CallErrors. `not-leader` becomes `No cluster leader`, which callers can retry on another
+ * server.
+ */
 async function translated<T>(work: Promise<T>): Promise<T> {
   try {
     return await work;
