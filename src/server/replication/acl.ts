@@ -1,6 +1,6 @@
 import { type ShapeOf, shapes } from '../../codec/index.ts';
 import { type Clock, inTurns } from '../../interfaces/index.ts';
-/** Copies of the primary's policies, roles and global tokens. */
+/** Replicates the primary's ACL policies, roles and global tokens. */
 import {
   type ACLGrants,
   type ACLHash,
@@ -24,13 +24,13 @@ import { planTokenWrite } from './token-conflicts.ts';
 
 const { fullList, index, localTime, str, struct } = shapes;
 
-/** Records that one question asks for: as many are read, written and applied in one turn each, in some 5 ms. */
+/** The number of records per request. Decoding, writing and applying a batch each take one tick of about 5 ms. */
 const recordsPerQuestion = 128;
-/** What one command writes, bytes: a follower must not need long for it. */
+/** The maximum size of one command, in bytes, so that followers apply it quickly. */
 const commandBytesMax = 256 * 1024;
-/** IDs that one command deletes. */
+/** The maximum number of IDs that one command deletes. */
 const deletedPerCommand = 1024;
-/** What a record takes beside its texts, and a link or identity, bytes. */
+/** The estimated size of a record without its strings, and of a link or identity, in bytes. */
 const recordBytes = 300;
 const linkBytes = 60;
 
@@ -46,8 +46,8 @@ interface Marked {
 }
 
 /**
- * What is read of the list of tokens, which may be 100,000: enough to see which are not as they are here. It is kept
- * while they are copied, which takes minutes, and each collection of garbage walks over it.
+ * The token list fields that are decoded, which are just enough to detect changes. The list can have 100,000 entries
+ * and stays in memory for the minutes that replication takes, during which every garbage collection traverses it.
  */
 const tokenMarks = struct({
   Index: index,
@@ -60,7 +60,7 @@ interface Named {
   readonly Name: string;
 }
 
-/** Where the copies of a datacenter stand, for `/v1/acl/replication`. */
+/** Creates the ACL replicators and tracks their progress for `/v1/acl/replication`. */
 export class AclReplication {
   readonly followed: readonly Followed[];
   readonly #primary: Primary;
@@ -84,7 +84,7 @@ export class AclReplication {
     ];
   }
 
-  /** @param followers what copies, on the server that leads. */
+  /** @param followers the replicators, which run on the leader. */
   status(
     followers: Pick<Followers, 'isRunning' | 'sameMs'>,
     { silentMs }: Pick<Contact, 'silentMs'>,
@@ -92,7 +92,8 @@ export class AclReplication {
     const { isHere, datacenter } = this.#primary;
     if (isHere) return { ...noProgress, Enabled: false, Running: false, SourceDatacenter: '', ReplicationType: '' };
     const { LastSuccess, LastError } = this.#progress;
-    // While all wait for news, each answer of the primary says that there are none.
+    // While all replicators are in a blocking query, each successful probe of the primary confirms that they are in
+    // sync.
     const sameMs = Math.min(...this.followed.map((one) => followers.sameMs(one) ?? Number.NEGATIVE_INFINITY));
     return {
       Enabled: true,
@@ -114,7 +115,7 @@ function laterOf(time: string, wallMs = Number.NEGATIVE_INFINITY): string {
   return wallMs > Date.parse(time) ? toSecond(wallMs) : time;
 }
 
-/** To the second, as the peer tells it. */
+/** Formats a time with second precision, as Consul does. */
 function toSecond(wallMs: number): string {
   return new Date(Math.round(wallMs / 1000) * 1000).toISOString().replace('.000', '');
 }
@@ -191,7 +192,7 @@ function roles(parts: AclParts, reports: Reports): Followed {
           ({ ID }) => ID,
           (RoleIDs) => log.propose({ type: 'ACLRoleDelete', request: { RoleIDs } }),
         );
-        // The policies of a role may be on their way still.
+        // A role's policies may not have been replicated yet.
         const write = (Roles: readonly ACLRole[]): Promise<unknown> =>
           log.propose({ type: 'ACLRoleSet', request: { Roles, AllowMissingLinks: true } });
         const first = await inTurns(
@@ -267,7 +268,10 @@ function* globalOnes(tokens: Iterable<ACLToken>): Generator<ACLToken, void> {
   for (const token of tokens) if (!token.Local) yield token;
 }
 
-/** Every datacenter with ACLs has a policy and a token that cannot be deleted: without any it has lost its state. */
+/**
+ * Rejects an empty list. A datacenter with ACLs always has a built-in policy and token, so an empty list means that it
+ * lost its state.
+ */
 function believable<T>(what: string, records: readonly T[]): readonly T[] {
   if (records.length > 0) return records;
   throw new CallError(`the primary datacenter has no ACL ${what} at all; those here are kept until it has`);
@@ -290,17 +294,17 @@ function grantsBytes(record: ACLGrants & { readonly Description: string }): numb
   return recordBytes + Description.length + links * linkBytes;
 }
 
-/** Cut as they are asked for: the first question need not wait for the last. */
+/** Splits the records lazily, so that the first request can start immediately. */
 function* chunks<T>(records: readonly T[]): Generator<readonly T[], void> {
   for (let at = 0; at < records.length; at += recordsPerQuestion) yield records.slice(at, at + recordsPerQuestion);
 }
 
-/** The answers in their order. Each further question is under way while the answer before it is worked on. */
+/** Yields the responses in order. The next request is in flight while the caller processes the previous response. */
 async function* askedAhead<T, A>(questions: Iterable<T>, ask: (question: T) => Promise<A>): AsyncGenerator<A, void> {
   let before: Promise<A> | undefined;
   for (const question of questions) {
     const next = ask(question);
-    // Heard of when its turn comes; that may be never, if the work on the one before it fails.
+    // The error surfaces when this response is awaited, which never happens if processing the previous one fails.
     next.catch(() => undefined);
     if (before !== undefined) yield await before;
     before = next;
@@ -325,8 +329,9 @@ function* writes<T>(
 }
 
 /**
- * Names are unique, and may have been exchanged in the primary. Whoever has one here that another is to get is called by
- * its ID until its own turn comes; rights follow IDs.
+ * Returns temporary renames for the local records whose name another record is about to take. Names are unique and may
+ * have been swapped in the primary. Each record uses its ID as its name until it is updated, which is safe because
+ * links use IDs.
  */
 function* renamed<T extends Named>(
   changed: readonly Named[],
@@ -335,7 +340,7 @@ function* renamed<T extends Named>(
   const inTheWay: T[] = [];
   for (const { ID, Name } of changed) {
     const record = named(Name);
-    // With the name the hash is another one: should this round end here, the next one sees to them.
+    // The hash is cleared, so that the next round repairs the record if this round is interrupted.
     if (record !== null && record.ID.toLowerCase() !== ID.toLowerCase()) {
       inTheWay.push({ ...record, Name: record.ID, Hash: '' });
     }

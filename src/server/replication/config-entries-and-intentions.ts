@@ -1,5 +1,5 @@
 import { type Clock, inTurns } from '../../interfaces/index.ts';
-/** Copies of the primary's config entries, intentions and federation states. */
+/** Replicates the primary's config entries, intentions and federation states. */
 import {
   CallError,
   type ConfigEntry,
@@ -15,7 +15,9 @@ import { batches } from './diff.ts';
 import type { Followed } from './replicators.ts';
 import { type Command, copying, requireRights } from './round.ts';
 
-/** Intentions that one transaction writes; an old one and what takes its place should be in the same. */
+/**
+ * The maximum number of intentions per transaction. An intention and its replacement should be in the same transaction.
+ */
 const intentionsPerCommand = 1024;
 
 interface Parts {
@@ -25,7 +27,7 @@ interface Parts {
   readonly clock: Clock;
 }
 
-/** Each datacenter counts these itself. */
+/** Indexes are specific to each datacenter, so comparisons ignore them. */
 const indexes: ReadonlySet<string> = new Set(['CreateIndex', 'ModifyIndex']);
 const isSame = (a: object, b: object): boolean => sameRecord(a, b, indexes);
 
@@ -36,7 +38,7 @@ const intentionRight = {
   rule: 'service_prefix "" { policy = "read" intentions = "read" }',
 } as const;
 
-/** What an entry can be refused for comes before it. */
+/** The config entry kinds in dependency order. */
 const kindsInOrder: readonly ConfigEntryKind[] = [
   'proxy-defaults',
   'service-defaults',
@@ -81,9 +83,9 @@ export function configEntries(parts: Parts): Followed {
 }
 
 /**
- * Writes one after the other. An entry may be refused for another that is still to come or to go: then it is tried again
- * after the rest.
- * @throws CallError of the first one, when none of those that are left fits.
+ * Yields the writes in order. An entry can be rejected because of another entry that has yet to be written or deleted,
+ * so rejected writes are retried after the rest.
+ * @throws the first CallError if all remaining writes are rejected.
  */
 async function* untilAllFit<T>(
   requests: readonly T[],
@@ -142,7 +144,10 @@ export function intentions(parts: Parts): Followed {
   );
 }
 
-/** Intentions here whose ends another one is to get: those are unique, and may have been exchanged between two. */
+/**
+ * Returns the local intentions whose source and destination another intention is about to take. The pairs are unique
+ * and may have been swapped.
+ */
 function* displaced(store: StateStore, changed: readonly Intention[]): Generator<void, readonly Intention[]> {
   const inTheWay: Intention[] = [];
   for (const next of changed) {

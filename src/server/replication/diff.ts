@@ -1,21 +1,21 @@
-/** What separates a copy from its original, and how much of it goes into one command. */
+/** Computes the difference between local and remote records, and splits it into batches. */
 
 export interface Difference<Here, There> {
-  /** What is new there, or not as it is here. */
+  /** The remote records that are new or differ from the local copy. */
   readonly changed: readonly There[];
-  /** What is here only. */
+  /** The records that exist only locally. */
   readonly gone: readonly Here[];
 }
 
-/** Records looked at between two places where the work can wait. */
+/** The number of records compared between two yields. */
 const recordsInPiece = 256;
 
-/** Yields often: there may be 100,000 on each side. */
+/** Compares the two lists. Yields regularly, because each may have 100,000 records. */
 export function* difference<Here, There>(
   here: Iterable<Here>,
   there: readonly There[],
   compare: {
-    /** The same for a record and its copy. */
+    /** Returns an ID that a record and its replica share. */
     readonly idOf: (record: Here | There) => string;
     readonly isSame: (here: Here, there: There) => boolean;
   },
@@ -37,7 +37,7 @@ export function* difference<Here, There>(
   return { changed, gone: [...rest.values()] };
 }
 
-/** The records in their order, cut so that none of the lists is larger than `sizeMax`, but for a single record. */
+/** Splits the records into ordered batches of at most `sizeMax`. A larger record gets its own batch. */
 export function batches<T>(records: readonly T[], sizeMax: number, sizeOf: (record: T) => number): readonly T[][] {
   const all: T[][] = [];
   let size = Number.POSITIVE_INFINITY;

@@ -1,4 +1,4 @@
-/** Why copying from the primary datacenter fails, in words that say what to mend there or here. Pure. */
+/** Describes a replication error in terms of what the operator must fix in either datacenter. */
 import { refusalText } from '../../rpc/index.ts';
 import type { Primary } from '../primary-datacenter.ts';
 import { unreachableReason } from '../primary-errors.ts';

@@ -1,10 +1,10 @@
 /**
- * Whether the primary datacenter answers at all. Who follows it waits for news for minutes, and a cut that drops packets
- * looks the same as no news until the connection is given up. So something small is asked all the while.
+ * Probes the primary datacenter continuously with a small request. Replicators wait in blocking queries for minutes,
+ * and until the connection times out they cannot distinguish a partition that drops packets from a lack of changes.
  */
 import { type Clock, sleep } from '../../interfaces/index.ts';
 
-/** Between an answer and the next question, and the longest wait for one, ms: twice that is how late silence is told. */
+/** Both the delay between probes and the timeout of a probe, in ms. An outage is detected within twice this time. */
 const askMs = 2_000;
 
 export class Contact {
@@ -13,25 +13,25 @@ export class Contact {
   #lastMs: number | undefined;
   #silentMs: number | undefined;
 
-  /** @param ask what only the primary can answer. */
+  /** @param ask sends a request that only the primary can serve. */
   constructor(clock: Clock, ask: (signal: AbortSignal) => Promise<unknown>) {
     this.#clock = clock;
     this.#ask = ask;
   }
 
-  /** When it last answered, wall time, ms; undefined when it has not since the start. */
+  /** The Unix time of the last successful probe, in ms, or undefined if none has succeeded since the start. */
   get lastMs(): number | undefined {
     return this.#lastMs;
   }
 
-  /** When the last question was given up, wall time, ms; undefined when it was answered. */
+  /** The Unix time at which the latest probe failed, in ms, or undefined if it succeeded. */
   get silentMs(): number | undefined {
     return this.#silentMs;
   }
 
   /**
-   * Goes on until the signal; rejects then.
-   * @param isWorthIt whether anything hangs on the answer at present.
+   * Probes until the signal is aborted, then rejects.
+   * @param isWorthIt returns whether a probe is currently needed.
    */
   async keep(isWorthIt: () => boolean, signal: AbortSignal): Promise<never> {
     this.#lastMs = undefined;

@@ -1,5 +1,5 @@
 import type { Clock, Logger, Random } from '../../interfaces/index.ts';
-/** All that the leader of a datacenter that is not the primary copies from there. */
+/** Sets up all replication from the primary datacenter. It runs on the leader of a secondary. */
 import type { ACLReplicationStatus, CopyState } from '../../model/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import type { CommandLog } from '../log/command-log.ts';
@@ -27,9 +27,9 @@ export class Replication {
     has: {
       readonly hasAcls: boolean;
       readonly hasMesh: boolean;
-      /** Whether tokens are copied as well. */
+      /** Whether tokens are replicated too. */
       readonly tokens: boolean;
-      /** What else follows the primary. */
+      /** Additional replicators. */
       readonly others: readonly Followed[];
     },
   ) {
@@ -59,7 +59,7 @@ export class Replication {
     return this.#acl.status(this.#followers, this.#contact);
   }
 
-  /** How each thing stands; nothing in the primary, and while this server does not lead. */
+  /** The status of each replicator. It is empty in the primary and while this server is not the leader. */
   get states(): readonly CopyState[] {
     return this.#followers.states;
   }

@@ -1,41 +1,41 @@
 import { type Clock, type Logger, type Random, sleep, type Timer } from '../../interfaces/index.ts';
 /**
- * What the leader of a secondary datacenter keeps as the primary has it. Each thing is followed by rounds of its own:
- * a round waits until the primary has something new, and takes it over. One that fails is tried again, later each
- * time; a primary that is away for hours costs a question a minute and two lines in the log, however much is copied.
+ * Runs the replicators on the leader of a secondary datacenter. Each replicator has its own loop, in which a round
+ * waits for a change in the primary and copies it. Failed rounds are retried with exponential backoff. An outage of
+ * several hours costs one request per minute for each replicator, and two log lines in total.
  */
 import type { CopyState } from '../../model/index.ts';
 import { RateLimit } from '../../rpc/index.ts';
 import { wasSentToNobody } from '../forwarding.ts';
 import type { Contact } from './primary-health.ts';
 
-/** Rounds of one thing, a second and at once: whoever writes all the time must not keep both leaders busy with it. */
+/** The rate and burst limits on the rounds of one replicator, so that constant writes do not keep both leaders busy. */
 const roundLimits = { rpcRate: 1, rpcMaxBurst: 5 };
-/** Pause after the first failure, ms; it doubles with each further one, up to the longest. */
+/** The delay after the first failure, in ms. It doubles with each further failure, up to the maximum. */
 const pauseMsMin = 1_000;
 const pauseMsMax = 64_000;
-/** How often it is looked whether there is a server of the primary again, or another token, ms: that asks nobody. */
+/** The interval between checks for a live primary server or a new token, in ms. These checks send no requests. */
 const lookMs = 2_000;
-/** A random part of the pause up to this one comes on top, so that datacenters do not ask all at once. */
+/** The maximum jitter as a fraction of the delay, so that datacenters do not retry simultaneously. */
 const pauseJitter = 0.25;
 
-/** Failures in a row from which on they are told of. */
+/** The number of consecutive failures after which they are logged. */
 const toldFailures = 2;
-/** From the first news to the line in the log, ms: what has the same cause follows within this time. */
+/** How long logging is delayed, in ms, so that failures with the same cause share one line. */
 const gatherMs = 5_000;
 
 export interface Followed {
-  /** In the words of the log: `ACL policies`. */
+  /** The name of the data in log messages, such as `ACL policies`. */
   readonly what: string;
   /**
-   * One round.
-   * @param after the primary's index that the last round came to; 0 at the start and after a failure: then it is to ask
-   * without waiting and to compare everything.
-   * @param signal aborted when this server does not lead any more: nothing may be written from then on.
-   * @returns the primary's index that this datacenter has come to.
+   * Runs one round.
+   * @param after the primary's index that the last round reached. It is 0 at the start and after a failure, in which
+   * case the round must compare everything without blocking.
+   * @param signal is aborted when this server loses leadership, after which the round must not write.
+   * @returns the primary's index that this datacenter has reached.
    */
   follow(after: number, signal: AbortSignal): Promise<number>;
-  /** Hears of every failure. */
+  /** Called after every failed round. */
   failed?(error: unknown): void;
 }
 
@@ -48,23 +48,23 @@ export class Followers {
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #logger: Logger;
-  /** What fails at present, and why. */
+  /** The failing replicators and their error messages. */
   readonly #failing = new Map<Followed, string>();
-  /** What the log says of that. */
+  /** The replicators whose failure has been logged. */
   readonly #told = new Set<Followed>();
   #telling: Timer | undefined;
-  /** When the last round of each ended, wall time, ms. */
+  /** The Unix time at which each replicator's last round ended, in ms. */
   readonly #caughtUpMs = new Map<Followed, number>();
-  /** What is as the primary has it for as long as that answers: the next round waits for news. */
+  /** The replicators that are waiting for changes, and are therefore in sync as long as the primary responds. */
   readonly #current = new Set<Followed>();
   #reign: AbortController | undefined;
 
   constructor(parts: {
     /** The primary datacenter. */
     readonly from: string;
-    /** What the primary is asked with. */
+    /** Returns the replication token. */
     readonly token: () => string;
-    /** A failure in words for people. */
+    /** Converts an error to a message for operators. */
     readonly reasonOf: (error: unknown) => string;
     readonly followed: readonly Followed[];
     readonly contact: Contact;
@@ -86,7 +86,7 @@ export class Followers {
     return this.#reign !== undefined;
   }
 
-  /** How each thing stands; nothing while this server does not lead. */
+  /** The status of each replicator. It is empty while this server is not the leader. */
   get states(): readonly CopyState[] {
     if (this.#reign === undefined) return [];
     const silence = this.#contact.silentMs !== undefined ? `${this.#from} does not answer` : '';
@@ -98,14 +98,17 @@ export class Followers {
     });
   }
 
-  /** When it last was as the primary has it, wall time, ms; undefined for never since this server leads. */
+  /**
+   * Returns the Unix time at which a replicator was last in sync, in ms, or undefined if it has not been during this
+   * leadership.
+   */
   sameMs(one: Followed): number | undefined {
     const caughtUpMs = this.#caughtUpMs.get(one);
     if (caughtUpMs === undefined || !this.#current.has(one)) return caughtUpMs;
     return Math.max(caughtUpMs, this.#contact.lastMs ?? 0);
   }
 
-  /** This server leads: follows from now on. */
+  /** Starts replication when this server becomes the leader. */
   start(): void {
     if (this.#reign !== undefined || this.#followed.length === 0) return;
     const reign = new AbortController();
@@ -129,7 +132,7 @@ export class Followers {
     this.#current.clear();
   }
 
-  /** Goes on until the signal; rejects then. */
+  /** Runs rounds until the signal is aborted, then rejects. */
   async #follow(one: Followed, signal: AbortSignal): Promise<never> {
     const limit = new RateLimit(this.#clock, () => roundLimits);
     let after = 0;
@@ -149,7 +152,7 @@ export class Followers {
         failures++;
         this.#falls(one);
         one.failed?.(error);
-        // A single one is nothing: a server that starts has yet to meet those of the primary.
+        // A single failure is normal at startup, before this server has discovered the primary's servers.
         if (failures >= toldFailures) this.#fails(one, error);
         if (wasSentToNobody(error)) {
           await sleep(this.#clock, lookMs, signal);
@@ -161,7 +164,7 @@ export class Followers {
     }
   }
 
-  /** Ends early with another token: whoever has given it is waiting to see whether it works. */
+  /** Sleeps, but returns early if the token changes, so that the operator quickly sees whether the new token works. */
   async #pause(ms: number, signal: AbortSignal): Promise<void> {
     const token = this.#token();
     for (let left = ms; left > 0 && this.#token() === token; left -= lookMs) {
@@ -174,7 +177,7 @@ export class Followers {
     this.#tellSoon();
   }
 
-  /** It was as the primary has it until that last answered, and may be older from now on. */
+  /** Records that the replicator was in sync until the primary's last response and may now be stale. */
   #falls(one: Followed): void {
     const sameMs = this.sameMs(one);
     if (sameMs !== undefined) this.#caughtUpMs.set(one, sameMs);
@@ -194,7 +197,7 @@ export class Followers {
     });
   }
 
-  /** One line for all that fails for the same reason, and one for all that works again. */
+  /** Logs one line for each distinct error and one line for all recovered replicators. */
   #tell(): void {
     const datacenter = this.#from;
     const newlyFailing = this.#followed.filter((one) => this.#failing.has(one) && !this.#told.has(one));

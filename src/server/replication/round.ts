@@ -1,8 +1,8 @@
 import { type Clock, inTurns, sleep } from '../../interfaces/index.ts';
 /**
- * One round of keeping records as the primary datacenter has them: ask for all, compare, write the difference in
- * commands of bounded size. What to write and delete follows from the two lists alone, so a round that broke off is
- * simply done again.
+ * Implements one replication round: fetch the primary's list, compare it with the local records and write the
+ * difference in commands of bounded size. The writes depend only on the two lists, so an interrupted round can simply
+ * be repeated.
  */
 import { CallError, type DCRequest } from '../../model/index.ts';
 import type { Primary } from '../primary-datacenter.ts';
@@ -10,32 +10,35 @@ import { type Difference, difference } from './diff.ts';
 import type { Followed } from './replicators.ts';
 
 /**
- * Before each command, ms: what users write meanwhile goes first. It also puts the command into another turn of the event
- * loop than the answer that it is made of: to read 128 tokens and to write them takes some 5 ms each.
+ * The delay before each command, in ms, which gives priority to user writes. It also separates the write from the event
+ * loop tick that decoded the response, because reading and writing 128 tokens each take about 5 ms.
  */
 const commandPauseMs = 5;
 
 export interface Copied<Here, There> {
-  /** In the words of the log: `ACL policies`. */
+  /** The name of the data in log messages, such as `ACL policies`. */
   readonly what: string;
-  /** All records of the primary. */
+  /** Fetches all records from the primary. */
   list(
     question: DCRequest,
     signal: AbortSignal,
   ): Promise<{ readonly Index: number; readonly records: readonly There[] }>;
-  /** All copies here as of this call. */
+  /** Returns the local records as of this call. */
   here(): Iterable<Here>;
-  /** The same for a record and its copy. */
+  /** Returns an ID that a record and its replica share. */
   idOf(record: Here | There): string;
   isSame(here: Here, there: There): boolean;
-  /** Asks the primary for whatever else the commands need. @returns them, in their order. */
+  /** Yields the commands that apply the difference, in order. It fetches any further data from the primary. */
   commands(difference: Difference<Here, There>, question: DCRequest, signal: AbortSignal): AsyncIterable<Command>;
-  /** Hears how far this datacenter has come. */
+  /** Called with the index that this datacenter has reached. */
   done?(index: number): void;
   failed?(): void;
 }
 
-/** Writes one batch. @throws CallError when it is refused. */
+/**
+ * Writes one batch.
+ * @throws CallError if the write is rejected.
+ */
 export type Command = () => Promise<unknown>;
 
 export function copying<Here, There>(
@@ -44,8 +47,8 @@ export function copying<Here, There>(
 ): Followed {
   const question = (): DCRequest => ({ Datacenter: primary.datacenter, Token: primary.replicationToken });
   const all = (after: number, signal: AbortSignal): ReturnType<typeof copied.list> =>
-    // At first, and when in doubt, the leader is asked: another server may be behind, and the difference to what it
-    // has not heard of yet would be deleted here.
+    // The first request and each retry use a consistent read. A stale server could lack records, which would then be
+    // deleted locally.
     copied.list(
       after === 0
         ? { ...question(), RequireConsistent: true }
@@ -57,7 +60,7 @@ export function copying<Here, There>(
     failed: () => copied.failed?.(),
     follow: async (after, signal) => {
       let answer = await all(after, signal);
-      // An older state was restored there, or the one who answered has not caught up.
+      // The primary was restored to an older state, or the responding server is stale.
       if (answer.Index < after) answer = await all(0, signal);
       signal.throwIfAborted();
       const found = await inTurns(clock, difference(copied.here(), answer.records, copied));
@@ -73,8 +76,9 @@ export function copying<Here, There>(
 }
 
 /**
- * Lists leave out what the token may not read: nobody could tell that from what was deleted.
- * @throws CallError naming the rights that are lacking
+ * Verifies the replication token's permissions. Lists omit unreadable records, which would be mistaken for deleted
+ * records.
+ * @throws CallError that names the missing permissions.
  */
 export async function requireRights(
   primary: Primary,
@@ -87,7 +91,7 @@ export async function requireRights(
     const Requests = rights.map(({ Resource, Access }) => ({ Resource, Access, Segment: '' }));
     allowed = await primary.call('ACL.Authorize', { ...question, Requests }, signal);
   } catch (error) {
-    // Without ACLs everybody sees everything.
+    // If ACLs are disabled, lists are not filtered.
     if (error instanceof CallError && error.message.includes('ACL support disabled')) return;
     throw error;
   }
