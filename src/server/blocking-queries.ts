@@ -1,22 +1,22 @@
 import type { Clock, Metrics, Random } from '../interfaces/index.ts';
 /**
- * Blocking queries. A reader gives the index of the answer it has; the next answer waits until its own index is greater
- * or the time is over. It never comes early with the same index, or every client would spin.
- *
- * Evaluation and the watch that follows it run in one turn of the event loop, so no write can fall between them. A
- * query that does not block takes no timer and no extra turn.
+ * Implements blocking queries. The client sends the index of its last response, and the server waits until the result
+ * has a greater index or the timeout expires. It never returns early with the same index, which would make clients
+ * busy-loop.
+ * A query is evaluated and its watch is registered in the same event loop tick, so no write can happen in between. A
+ * non-blocking query needs no timer and no extra tick.
  */
 import { CallError, type QueryMeta, type QueryOptions } from '../model/index.ts';
 import type { StateStore } from '../state/index.ts';
 import { LongReads, type Need } from './sliced-reads.ts';
 
-/** Longest wait when the request gives none, ms (`default_query_time`). */
+/** The wait time if the request specifies none, in ms (`default_query_time`). */
 export const defaultQueryTimeMsDefault = 300_000;
-/** Longest wait a request may ask for, ms (`max_query_time`). */
+/** The maximum wait time, in ms (`max_query_time`). */
 export const maxQueryTimeMsDefault = 600_000;
-/** A wait is prolonged by up to this part of itself, so that clients started together do not come back together. */
+/** The maximum jitter as a fraction of the wait time, so that clients that start together do not time out together. */
 const jitterFraction = 1 / 16;
-/** Queries that wait at one time; one costs about a kilobyte. Further ones are refused. */
+/** The maximum number of waiting queries, each of which uses about 1 kB. Further queries are rejected. */
 export const blockingQueriesMax = 100_000;
 
 const nsPerMs = 1_000_000;
@@ -31,7 +31,7 @@ export class BlockingQueries {
   readonly #defaultQueryTimeMs: number;
   readonly #maxQueryTimeMs: number;
   readonly #longReads: LongReads;
-  /** How to end each waiting query. */
+  /** The cancel function of each waiting query. */
   readonly #waiting = new Set<(reason: Error) => void>();
 
   constructor(options: {
@@ -51,16 +51,17 @@ export class BlockingQueries {
     this.#maxQueryTimeMs = options.maxQueryTimeMs;
   }
 
-  /** How many queries wait at present. */
+  /** The number of waiting queries. */
   get waiting(): number {
     return this.#waiting.size;
   }
 
   /**
-   * Answers with `evaluate`'s reply, at once or when its Index exceeds the request's.
-   * @param evaluate adds what the reply depends on to the list it is given.
-   * @param need is made before each evaluation, as far as it is long.
-   * @throws what `evaluate` throws, the signal's reason, or CallError when the server stops or is full.
+   * Returns the result of `evaluate`, immediately or once its index exceeds the request's.
+   * @param evaluate adds the watch keys of its result to the array that it receives.
+   * @param need the store view to build in time slices before each evaluation, if it is large.
+   * @throws the error of `evaluate`, the signal's reason, or CallError if the server stops or too many queries are
+   * waiting.
    */
   run<R extends QueryMeta>(
     options: QueryOptions,
@@ -94,12 +95,12 @@ export class BlockingQueries {
     return this.#wait(minIndex, this.#waitMs(options.MaxQueryTime ?? 0), watch, evaluate, signal, need);
   }
 
-  /** For what an answer needs besides; see {@link LongReads.prepare}. */
+  /** Builds an additional store view that a response needs. See {@link SlicedReads.prepare}. */
   prepare(need: Need): Promise<void> | undefined {
     return this.#longReads.prepare(need);
   }
 
-  /** Ends every waiting query with `reason`. */
+  /** Rejects every waiting query with `reason`. */
   stop(reason: Error): void {
     for (const end of this.#waiting) end(reason);
   }
@@ -130,12 +131,12 @@ export class BlockingQueries {
         else preparing.then(look, end);
       };
       const look = (): void => {
-        // Its time may have been over while others had their turn.
+        // The query may have timed out while its view was being built.
         if (!this.#waiting.has(end)) return;
         try {
           const watch: string[] = [];
           const reply = evaluate(watch);
-          // After a restore the old index says nothing, so whoever waited by it hears at once.
+          // A restore makes the client's index meaningless, so the query returns immediately.
           const isNews = reply.Index > minIndex || this.#store.replacements !== replacements;
           if (isNews) settle(() => resolve(reply));
           else cancelWatch = this.#store.watch(watch, onWake);

@@ -1,30 +1,33 @@
 /**
- * What a server knows of others and can do to them. Gossip and sockets stand behind it: a server reads members and
- * makes calls, and does not know how either comes about.
+ * The server's interface to the rest of the cluster. It lists members and makes RPC calls, and hides gossip and
+ * sockets.
  */
 import type { Stream } from '../interfaces/index.ts';
 import type { Calls, Member } from '../model/index.ts';
 import type { CallServer, RpcServerAddress } from '../rpc/index.ts';
 
-/** A datacenter's servers by their coordinates in the WAN pool. */
+/** The WAN coordinates of each datacenter's servers. */
 export type WanCoordinates = Calls['Coordinate.ListDatacenters']['reply'];
 
 export interface Cluster {
-  /** Members of the LAN pool, this server included, in every status. */
+  /** Returns the members of the LAN pool in any status, including this server. */
   members(): readonly Member[];
   readonly callServer: CallServer;
-  /** Opens a connection of the selector for snapshots. @throws Error */
+  /**
+   * Opens a connection for the snapshot protocol.
+   * @throws Error
+   */
   dialSnapshot(to: RpcServerAddress): Promise<Stream>;
-  /** Says on behalf of a member that it has left, in the LAN pool and, for servers, the WAN pool. */
+  /** Marks a member as left in the LAN pool and, if it is a server, in the WAN pool. */
   forceLeave(name: string): Promise<void>;
-  /** The way to other datacenters; without it there are none. */
+  /** Routes to other datacenters. It is omitted if there is no WAN pool. */
   readonly wan?: Wan;
 }
 
 export interface Wan {
-  /** All datacenters that are known, the nearest first; the own one is among them. */
+  /** Returns all known datacenters including the local one, nearest first. */
   datacenters(): readonly string[];
-  /** Servers of another datacenter that can be tried, best first; empty when none can be reached. */
+  /** Returns the servers of another datacenter in order of preference, or an empty list if none is reachable. */
   serversOf(datacenter: string): readonly RpcServerAddress[];
   coordinates(): WanCoordinates;
 }

@@ -1,8 +1,5 @@
 import type { Clock, Metrics } from '../interfaces/index.ts';
-/**
- * What every RPC endpoint has at hand, and the rules they share: which datacenter a call is for, what a reply says
- * about its freshness.
- */
+/** The dependencies of all RPC endpoints, and shared helpers for the datacenter check and query metadata. */
 import { CallError, type CallName, type CallReply, type CallRequest, type QueryMeta } from '../model/index.ts';
 import type { StateStore } from '../state/index.ts';
 import type { BlockingQueries } from './blocking-queries.ts';
@@ -21,14 +18,14 @@ export interface Endpoint {
   readonly lockDelays: LockDelays;
 }
 
-/** Serves one named call. */
+/** Handles one RPC method. */
 export type Handler<M extends CallName> = (
   request: CallRequest<M>,
   signal: AbortSignal | undefined,
 ) => Promise<CallReply<M>>;
 export type Handlers<M extends CallName = CallName> = { readonly [N in M]: Handler<N> };
 
-/** @throws CallError when the call is for another datacenter; an empty name is not ours either. */
+/** @throws CallError if the request names another datacenter or none. */
 export function requireDatacenter(
   { datacenter }: Pick<Endpoint, 'datacenter'>,
   request: { readonly Datacenter: string },
@@ -36,12 +33,12 @@ export function requireDatacenter(
   if (request.Datacenter !== datacenter) throw new CallError('No path to datacenter');
 }
 
-/** The part of a reply that is about the reply. */
+/** Builds the query metadata of a response. */
 export function queryMeta({ log }: Endpoint, index: number): QueryMeta {
   return { Index: index, LastContact: log.lastContactNs, KnownLeader: log.leaderAddress !== '' };
 }
 
-/** Proposes, and notes how long that took under `sample`. */
+/** Runs `work` and records its duration in the metric `sample`. */
 export async function timed<T>(endpoint: Endpoint, sample: readonly string[], work: () => Promise<T>): Promise<T> {
   const startMs = endpoint.clock.monotonicMs();
   try {

@@ -1,7 +1,7 @@
 import { type Clock, type Logger, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
 /**
- * From a call to who can answer it: this server, the leader, or a server of another datacenter. While nobody leads,
- * calls wait: an election is over in seconds, and most clients never learn that there was one.
+ * Routes an RPC call to this server, the leader or a server in another datacenter. While there is no leader, calls are
+ * held and retried. An election takes seconds, so most clients do not notice it.
  */
 import { splitHostPort } from '../lib/index.ts';
 import { CallError } from '../model/index.ts';
@@ -24,14 +24,14 @@ import type { LanServers } from './lan-servers.ts';
 import { type Consensus, neverHeardNs } from './log/command-log.ts';
 import { noClusterLeader } from './log/raft-log.ts';
 
-/** A random part of the hold time up to this one is waited between two tries. */
+/** The delay between retries is random, up to the hold time divided by this number. */
 const pausesInHoldTime = 16;
 /**
- * How long a write that is on its way to a leader may still be answered when another one leads, ms. One that is deposed
- * and alive passes it on or refuses it at once; of one that is frozen nobody will hear.
+ * How long a forwarded write waits for the old leader's response after a leader change, in ms. A running former leader
+ * forwards or rejects the write immediately, but a frozen one never responds.
  */
 const deposedGraceMs = 2_000;
-/** Servers of another datacenter that one call tries when they cannot be reached. */
+/** The maximum number of servers in another datacenter that one call tries to reach. */
 const remoteServersMax = 3;
 
 const crossDcCounter: readonly string[] = ['rpc', 'cross-dc'];
@@ -41,10 +41,10 @@ const noneReachable = 'Remote DC has no server currently reachable';
 
 type RoutedName = Exclude<AnyCallName, InsecureCallName>;
 
-/** What routing looks at in a request. */
+/** The request fields that routing depends on. */
 export interface Routed {
   readonly Datacenter?: string;
-  /** Of `FederationState.Get`, whose Datacenter says what is asked for. */
+  /** The destination of `FederationState.Get`, whose `Datacenter` field selects the state to read. */
   readonly TargetDatacenter?: string;
   readonly AllowStale?: boolean;
   readonly RequireConsistent?: boolean;
@@ -63,7 +63,7 @@ export class Forwarding {
   readonly #random: Random;
   readonly #logger: Logger;
   readonly #metrics: Metrics;
-  /** Calls on their way to the leader: how to end those whose leader leads no more. */
+  /** One callback for each call in flight to the leader, which aborts the call if the leader has changed. */
   readonly #underWay = new Set<() => void>();
   readonly #unsubscribe: () => void;
   #isLeaving = false;
@@ -74,9 +74,9 @@ export class Forwarding {
     readonly log: Consensus;
     readonly lan: LanServers;
     readonly cluster: Cluster | undefined;
-    /** Whether this server leads and has applied all that earlier leaders acknowledged. */
+    /** Whether this server is the leader and has applied all entries that earlier leaders committed. */
     readonly isReady: () => boolean;
-    /** Whether a token means nothing in other datacenters. */
+    /** Whether a token is valid only in this datacenter. */
     readonly isLocalToken: (secret: string) => boolean;
     readonly holdMs: number;
     readonly clock: Clock;
@@ -100,7 +100,7 @@ export class Forwarding {
     });
   }
 
-  /** Whether the call is to be answered from the state of this server without asking anybody. */
+  /** Returns whether the call can be served from this server's state without contacting another server. */
   isHere(method: RoutedName, request: Routed | null): boolean {
     const kind = callKinds[method];
     if (kind === 'any') return !request?.Datacenter || request.Datacenter === this.#datacenter;
@@ -109,19 +109,19 @@ export class Forwarding {
     return kind === 'read' && request.AllowStale === true && this.#knowsSomething;
   }
 
-  /** Whether reads of this datacenter's state are answered here at this moment. */
+  /** Returns whether this server can currently serve reads for its datacenter. */
   answersReads(allowStale: boolean): boolean {
     return !this.#stopped && (this.#isReady() || (allowStale && this.#knowsSomething));
   }
 
-  /** Whoever never heard of a leader has nothing to say. */
+  /** A server that has never had contact with a leader cannot serve even stale reads. */
   get #knowsSomething(): boolean {
     return this.#log.lastContactNs !== neverHeardNs;
   }
 
   /**
-   * Gets an answer to a call that {@link isHere} denies.
-   * @param answer answers here.
+   * Forwards a call for which {@link isLocal} is false, and retries while there is no leader.
+   * @param answer runs the call locally if this server is or becomes the leader.
    * @throws CallError
    */
   async elsewhere<M extends RoutedName>(
@@ -150,7 +150,7 @@ export class Forwarding {
         if (this.#stopped || !mayRetry(error, isRead)) throw asCallError(error);
         failure = asCallError(error);
       }
-      // From the first failure on: a blocking query may have waited for minutes by then.
+      // The hold time starts at the first failure, because a blocking query may already have waited for minutes.
       const nowMs = this.#clock.monotonicMs();
       deadlineMs ??= nowMs + this.#holdMs;
       const pauseMs = this.#pauseMs();
@@ -160,7 +160,7 @@ export class Forwarding {
   }
 
   /**
-   * Asks another datacenter, and reads some of the answer only.
+   * Calls another datacenter and decodes only selected fields of the response.
    * @throws CallError
    */
   async some<M extends RoutedName, T>(
@@ -173,8 +173,9 @@ export class Forwarding {
   }
 
   /**
-   * Who is to do what is not a call: servers to try, best first, or nobody when it is this one.
-   * @throws CallError when there is no leader, or no way to the datacenter.
+   * Returns the servers to try for an operation that is not an RPC call, in order of preference. An empty list means
+   * this server.
+   * @throws CallError if there is no leader or no route to the datacenter.
    */
   async locate(
     datacenter: string,
@@ -193,7 +194,10 @@ export class Forwarding {
     }
   }
 
-  /** Servers of another datacenter. @throws CallError when there are none. */
+  /**
+   * Returns the servers of another datacenter.
+   * @throws CallError if there are none.
+   */
   serversOf(datacenter: string): readonly RpcServerAddress[] {
     const wan = this.#cluster?.wan;
     const servers = wan?.serversOf(datacenter) ?? [];
@@ -202,7 +206,7 @@ export class Forwarding {
     throw new CallError(isKnown ? noneReachable : noPath);
   }
 
-  /** Nobody tells this server any more who leads: its callers are to ask others. */
+  /** Disables retries. A leaving server receives no more leader updates, so its callers should use another server. */
   leave(): void {
     this.#isLeaving = true;
   }
@@ -228,14 +232,14 @@ export class Forwarding {
       await this.#log.verifyLeader();
       this.#metrics.sample(consistentSample, this.#clock.monotonicMs() - startMs);
     } catch (error) {
-      // Nothing was read yet: whoever leads now can answer.
+      // Nothing has been read yet, so the call can be retried on the current leader.
       throw new CallError(noClusterLeader, { cause: error });
     }
   }
 
   /**
-   * One try at the leader. It ends when another one is elected: the old one may be frozen, and would be waited for
-   * until its connection breaks.
+   * Makes one attempt to call the leader. The attempt is aborted when another leader is elected, because a frozen
+   * former leader would otherwise block it until the connection breaks.
    */
   async #toLeader<M extends RoutedName>(
     leader: RpcServerAddress,
@@ -266,7 +270,7 @@ export class Forwarding {
     } catch (error) {
       if (!isDeposed) throw error;
       this.#logger.debug('the leader changed during a call', { method });
-      // A read may be asked again; of a write nobody knows what became of it.
+      // A read can be retried, but the outcome of a write is unknown.
       throw new CallError(isRead ? noClusterLeader : 'leadership lost while committing log', { cause: error });
     } finally {
       this.#underWay.delete(reconsider);
@@ -282,7 +286,7 @@ export class Forwarding {
     asking: Asking,
   ): Promise<AnyCallReply<M>> {
     const { Token } = (request ?? {}) as Routed;
-    // What is a token here only would be unknown there; without it the call is anonymous.
+    // A local token is unknown in the other datacenter, so the call is sent anonymously.
     const sent = Token && this.#isLocalToken(Token) ? { ...request, Token: '' } : request;
     this.#metrics.count(crossDcCounter, 1, [{ name: 'datacenter', value: datacenter }]);
     let failure: unknown;
@@ -299,7 +303,10 @@ export class Forwarding {
     throw asCallError(failure);
   }
 
-  /** One try at a server far away, given up when there is nobody any more: a cut that drops packets tells nobody. */
+  /**
+   * Makes one attempt to call a remote server and aborts it if a ping fails. A partition that drops packets causes no
+   * socket error.
+   */
   async #far<M extends RoutedName>(
     server: RpcServerAddress,
     method: M,
@@ -323,23 +330,23 @@ export class Forwarding {
   }
 }
 
-/** Whether a call to another datacenter was sent to nobody, because gossip knows no server there that is alive. */
+/** Returns whether a cross-datacenter call was never sent because gossip lists no live server there. */
 export function wasSentToNobody(error: unknown): boolean {
   return error instanceof CallError && (error.message === noPath || error.message === noneReachable);
 }
 
-/** The datacenter that is to answer. */
+/** Returns the datacenter that must serve the request. */
 function addressed(method: RoutedName, request: Routed): string | undefined {
   return method === 'FederationState.Get' ? request.TargetDatacenter : request.Datacenter;
 }
 
-/** A leader that gossip does not know yet. */
+/** Builds the address of a leader that is not yet in the gossip pool. */
 function addressOnly(address: string, datacenter: string): RpcServerAddress | undefined {
   const parts = splitHostPort(address);
   return parts && { name: address, datacenter, address: parts.host, port: parts.port };
 }
 
-/** Texts of other servers travel as they are. */
+/** Converts an error to a CallError. Messages from other servers are passed on unchanged. */
 export function asCallError(error: unknown): Error {
   if (error instanceof RpcError) return new CallError(error.message, { cause: error });
   return error instanceof Error ? error : new CallError(String(error));

@@ -1,6 +1,6 @@
 /**
- * Calls that only agents and servers make: how this server's log stands, and what agents resolve tokens with. No front
- * door asks for them, so their rights are looked at here.
+ * Handles the RPC methods that only agents and servers call, such as Raft statistics and token resolution. The HTTP and
+ * DNS APIs do not use them and they have no guards, so the handlers check permissions themselves.
  */
 import { formatGoDuration } from '../codec/index.ts';
 import { inTurns } from '../interfaces/index.ts';
@@ -45,7 +45,7 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
     await resolver.learn(token ?? '');
     if (resolver.resolve(token ?? '')?.maySingle(right) === false) throw permissionDenied();
   };
-  /** The token that a call is made with. */
+  /** Returns the token of the request. */
   const callerOf = (secret: string | undefined): ACLToken => {
     requireAcl();
     const token = store.acl.tokenRecord(secret || anonymousTokenSecret);
@@ -76,12 +76,12 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
   };
 
   return {
-    // oxlint-disable-next-line require-await -- the type is that of a question to others
+    // oxlint-disable-next-line require-await -- the interface requires a promise
     'Status.RaftStats': async () => raftStats(log),
     'Catalog.ServiceList': async (request, signal) => {
       requireDatacenter(endpoint, request);
       await resolver.learn(request.Token ?? '');
-      // An unknown token is refused before the query waits.
+      // An unknown token is rejected before the query blocks.
       resolver.resolve(request.Token ?? '');
       const { names, ...meta } = await queries.run(
         request,
@@ -131,7 +131,7 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
         (Policies) => ({ Policies }),
         signal,
       ),
-    // oxlint-disable-next-line require-await -- a refusal must become a rejection, and nothing here waits
+    // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
     'ACL.PolicyResolve': async (request) => {
       requireDatacenter(endpoint, request);
       const token = callerOf(request.Token);
@@ -148,7 +148,7 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
         (Roles) => ({ Roles }),
         signal,
       ),
-    // oxlint-disable-next-line require-await -- a refusal must become a rejection, and nothing here waits
+    // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
     'ACL.RoleResolve': async (request) => {
       requireDatacenter(endpoint, request);
       const wanted = new Set(request.RoleIDs);
@@ -167,7 +167,7 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
   };
 }
 
-/** Yields: Consul's secondaries ask for all tokens at once. */
+/** Yields after each token, because Consul's secondaries request all tokens at once. */
 function* tokensOf({ store, resolver }: AclEndpoint, accessors: Iterable<string>): Generator<void, ACLToken[]> {
   const found: ACLToken[] = [];
   for (const accessor of accessors) {
@@ -178,7 +178,7 @@ function* tokensOf({ store, resolver }: AclEndpoint, accessors: Iterable<string>
   return found;
 }
 
-/** Calls of clients without a certificate. */
+/** Builds the handlers for clients that have no certificate yet. */
 export function insecureHandlers(
   datacenter: string,
   caller: ServersCaller,
@@ -194,7 +194,7 @@ function idsOf(links: ACLGrants['Policies']): readonly string[] {
   return (links ?? []).map(({ ID }) => ID);
 }
 
-/** How this server's log stands. */
+/** Returns this server's Raft statistics. */
 export function raftStats({ lastContactNs, lastTerm, lastIndex }: CommandLog): ServerStats {
   const age = lastContactNs === neverHeardNs ? 'never' : formatGoDuration(lastContactNs);
   return { LastContact: lastContactNs === 0 ? '0' : age, LastTerm: lastTerm, LastIndex: lastIndex };

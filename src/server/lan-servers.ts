@@ -1,7 +1,7 @@
 import { type ConsulServer, parseConsulServer } from '../gossip/index.ts';
 /**
- * The servers of this datacenter as gossip's LAN pool knows them, by the address and by the id that consensus calls
- * them by. A list of its own, because members are many and servers few, and every forwarded call looks one up.
+ * Indexes the datacenter's servers from the LAN gossip pool by Raft address and ID. The separate index avoids scanning
+ * all members for every forwarded call.
  */
 import { hostPort } from '../lib/index.ts';
 import { type Member, memberStatus } from '../model/index.ts';
@@ -15,12 +15,12 @@ export class LanServers {
     this.#datacenter = datacenter;
   }
 
-  /** In every status. */
+  /** All servers, in any status. */
   get all(): readonly ConsulServer[] {
     return [...this.#byName.values()];
   }
 
-  /** @param address `ip:port` of its RPC door. */
+  /** @param address the server's RPC address as `ip:port`. */
   at(address: string): ConsulServer | undefined {
     return this.#byAddress.get(address);
   }
@@ -30,20 +30,20 @@ export class LanServers {
     return same.find(isAlive) ?? same[0];
   }
 
-  /** Takes over what gossip knows, and forgets what it does not. */
+  /** Rebuilds the index from the current members. */
   replace(members: readonly Member[]): void {
     this.#byName.clear();
     this.#byAddress.clear();
     for (const member of members) this.update(member);
   }
 
-  /** The server that a member is; undefined when it is none of this datacenter. */
+  /** Parses a member as a server. Returns undefined unless it is a server of this datacenter. */
   serverOf(member: Member): ConsulServer | undefined {
     const server = parseConsulServer(member);
     return server?.datacenter === this.#datacenter ? server : undefined;
   }
 
-  /** @returns whether the member is one of the servers. */
+  /** @returns whether the member is a server of this datacenter. */
   update(member: Member): boolean {
     this.forget(member.Name);
     const server = this.serverOf(member);
@@ -64,7 +64,7 @@ export class LanServers {
   }
 }
 
-/** What consensus calls the server by: always `ip:port` of what it advertises. */
+/** Returns a server's Raft address, which is always its advertised `ip:port`. */
 export function raftAddress({ address, port }: { readonly address: string; readonly port: number }): string {
   return hostPort(address, port);
 }

@@ -1,8 +1,9 @@
 import type { Clock } from '../interfaces/index.ts';
 /**
- * When a session ends without releasing its locks, its owner may still believe it holds them. So they stay closed for
- * the session's lock delay. Time cannot be part of replicated state: every server notes the delays as it applies
- * commands, and the leader asks before it proposes a lock. They are lost with the process.
+ * Tracks lock delays. When a session ends without releasing its locks, its owner may still act as if it held them, so
+ * the keys cannot be locked again until the session's lock delay has passed. Time cannot be part of the replicated
+ * state, so every server records the delays as it applies commands, and the leader checks them before it proposes a
+ * lock. The delays are lost on restart.
  */
 import { type ByteString, Heap } from '../lib/index.ts';
 import { lockDelayNsMax } from '../model/index.ts';
@@ -12,9 +13,9 @@ const nsPerMs = 1_000_000;
 
 export class LockDelays {
   readonly #clock: Clock;
-  /** Key → when it may be locked again (monotonic ms). */
+  /** The time at which each key can be locked again, in monotonic ms. */
   readonly #untilMs = new Map<ByteString, number>();
-  /** The same by time, to forget what is over; a key that was delayed again is in it twice. */
+  /** The same keys ordered by expiry, for cleanup. A key that was delayed again appears twice. */
   readonly #ends = new Heap<ByteString>();
   readonly #unsubscribe: () => void;
 
@@ -23,13 +24,13 @@ export class LockDelays {
     this.#unsubscribe = options.store.onSessionChange((change) => this.#note(change));
   }
 
-  /** Whether the key may not be locked yet. */
+  /** Returns whether the key is still in its lock delay. */
   isDelayed(key: ByteString): boolean {
     const untilMs = this.#untilMs.get(key);
     return untilMs !== undefined && untilMs > this.#clock.monotonicMs();
   }
 
-  /** How many keys are remembered. */
+  /** The number of tracked keys. */
   get size(): number {
     return this.#untilMs.size;
   }

@@ -1,6 +1,6 @@
 /**
- * The primary datacenter: what all datacenters share is written there, and the others copy it. Which calls are answered
- * there, wherever they were made, stands in one table.
+ * Routes calls to the primary datacenter, where global data is written before the secondaries replicate it. One table
+ * lists the methods that the primary serves for all datacenters.
  */
 import type { AnyCallName, AnyCallReply, AnyCallRequest, AskingSome, InsecureCallName } from '../rpc/index.ts';
 
@@ -8,44 +8,43 @@ export type SecureCallName = Exclude<AnyCallName, InsecureCallName>;
 
 export interface Primary {
   readonly datacenter: string;
-  /** Whether it is this server's own datacenter. */
+  /** Whether this server's datacenter is the primary. */
   readonly isHere: boolean;
   /**
-   * Whether there may be tokens of this datacenter alone: always in the primary; elsewhere beside copies of those of the
-   * primary.
+   * Whether local tokens are supported. They always are in the primary, and require token replication in a secondary.
    */
   readonly allowsLocalTokens: boolean;
   /** Whether tokens are read from the local store. Reading replicated tokens does not need the replication token. */
   readonly keepsTokens: boolean;
-  /** What replication asks with (`acl.tokens.replication`); it can be exchanged at any time. */
+  /** The token for replication requests (`acl.tokens.replication`). It can change at any time. */
   readonly replicationToken: string;
   /**
-   * Makes a call there instead of here.
+   * Makes a call in the primary datacenter.
    * @throws CallError
    */
   call<M extends SecureCallName>(method: M, request: AnyCallRequest<M>, signal?: AbortSignal): Promise<AnyCallReply<M>>;
   /**
-   * The same from another datacenter, reading some of the answer only.
+   * Like `call`, but decodes only selected fields of the response. Only a secondary can use it.
    * @throws CallError
    */
   some<M extends SecureCallName, T>(method: M, request: AnyCallRequest<M>, asking: AskingSome<T>): Promise<T>;
 }
 
 export interface PrimarySettings {
-  /** This server's own. */
+  /** This server's datacenter. */
   readonly datacenter: string;
-  /** `primary_datacenter`; left out: the own one. */
+  /** The `primary_datacenter` setting. Defaults to this server's datacenter. */
   readonly primaryDatacenter?: string;
   /** `acl.enable_token_replication`. */
   readonly replicatesTokens: boolean;
   readonly replicationToken: () => string;
-  /** Whether there are any tokens here. */
+  /** Whether the local store contains any tokens. */
   readonly hasTokens: () => boolean;
 }
 
 /**
  * @param answer makes a call in the datacenter that the request names.
- * @param some makes one in another datacenter, and reads some of what it answers.
+ * @param some calls another datacenter and decodes only selected fields of the response.
  */
 export function createPrimary(
   { datacenter, primaryDatacenter = datacenter, replicatesTokens, replicationToken, hasTokens }: PrimarySettings,
@@ -81,10 +80,11 @@ export function createPrimary(
 }
 
 /**
- * - `always`: it is the primary's alone.
- * - `mesh`: with a mesh all datacenters have the same; without one each its own.
- * - `tokens`: while they cannot be looked up here.
- * - `global`: unless it is about a local token.
+ * When a method is routed to the primary.
+ * - `always`: in every case.
+ * - `mesh`: if Connect is enabled. Otherwise each datacenter has its own data.
+ * - `tokens`: while tokens cannot be read from the local store.
+ * - `global`: unless the request is about a local token.
  */
 type Rule = 'always' | 'mesh' | 'tokens' | 'global';
 
@@ -105,13 +105,13 @@ const rules: { readonly [M in SecureCallName]?: Rule } = {
   'ACL.TokenBatchRead': 'tokens',
   'ACL.PolicyResolve': 'tokens',
   'ACL.RoleResolve': 'tokens',
-  // Of the time before policies: those tokens are all global.
+  // Legacy tokens are always global.
   'ACL.Apply': 'always',
   'ACL.Get': 'always',
   'ACL.List': 'always',
 };
 
-/** @returns the request, to the primary datacenter if that is who answers it. */
+/** Returns the request, readdressed to the primary datacenter if the primary must serve it. */
 export function forPrimary<M extends SecureCallName>(
   method: M,
   request: AnyCallRequest<M>,
@@ -121,7 +121,7 @@ export function forPrimary<M extends SecureCallName>(
   const { primary, datacenter, hasMesh } = settings;
   if (rule === undefined || primary.isHere) return request;
   const asked = request as { readonly Datacenter?: string; readonly ACLToken?: { readonly Local: boolean } };
-  // Others know best what they keep themselves.
+  // The `tokens` rule applies only to requests for this datacenter. Another datacenter decides for itself.
   const isOurs = asked.Datacenter === datacenter;
   const goes =
     rule === 'always' ||

@@ -1,12 +1,12 @@
-/** What is told when a call had to be passed to the primary datacenter and got no answer there. Pure. */
+/** Builds the error messages for calls that were forwarded to the primary datacenter and received no response. */
 import { CallError } from '../model/index.ts';
 import { callEnd, refusalText } from '../rpc/index.ts';
 import { wasSentToNobody } from './forwarding.ts';
 
-/** Which of several servers was tried is chance, and no part of the reason. */
+/** The address is left out of the reason, because the choice of server is random. */
 const unreachable = /dial tcp \S+:(\d+): (.+)/;
 
-/** Why the servers of a datacenter cannot be reached; undefined when `error` is about something else. */
+/** Returns why the servers of a datacenter are unreachable, or undefined if `error` has another cause. */
 export function unreachableReason(error: unknown, datacenter: string): string | undefined {
   const text = refusalText(error instanceof Error ? error.message : String(error));
   if (wasSentToNobody(error)) {
@@ -17,8 +17,8 @@ export function unreachableReason(error: unknown, datacenter: string): string | 
 }
 
 /**
- * The failure of a call that was made here and belongs to the primary, for who made it: nothing else says that another
- * datacenter is concerned. What the primary itself refuses stays as it is.
+ * Rewrites a connection error to name the primary datacenter, because the caller cannot otherwise see that its call was
+ * forwarded. Errors that the primary itself returned are unchanged.
  */
 export function failureOfPrimary(error: unknown, primary: string): unknown {
   const end = callEnd(error);

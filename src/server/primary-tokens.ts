@@ -1,14 +1,14 @@
 import type { Clock, Logger } from '../interfaces/index.ts';
 /**
- * Rights of tokens that only the primary datacenter knows, as its servers tell them: remembered for a while, and what
- * holds when it cannot be reached is the operator's choice (`acl.down_policy`).
+ * Resolves tokens through the primary datacenter's servers and caches the results. `acl.down_policy` selects the
+ * behaviour when the primary is unreachable.
  */
 import { CallError } from '../model/index.ts';
 import type { ServersCaller } from '../rpc/index.ts';
 import { createRemoteResolver, type RemoteAclSettings, type RemoteResolver } from './acl/index.ts';
 import type { Primary } from './primary-datacenter.ts';
 
-/** How long a caller may be held up by a primary that says nothing, ms. */
+/** The timeout of a request to the primary, in ms. */
 const answerMsMax = 5_000;
 
 /** The RPC methods that agents use to resolve a token. */

@@ -1,11 +1,11 @@
-/** Port 8300's calls: what `createRpcServer` and `serveSnapshot` are given. */
+/** The handlers of the RPC port (8300), which are passed to `createRpcServer` and `serveSnapshot`. */
 import type { RpcHandler, SnapshotHandler } from '../rpc/index.ts';
 
 export interface ServerRpc {
-  /** For `serverMethods`, selectors 0 and 4. */
+  /** Handles `serverMethods` (protocol selectors 0 and 4). */
   readonly handler: RpcHandler;
-  /** For `insecureMethods`, selector 7. */
+  /** Handles `insecureMethods` (protocol selector 7). */
   readonly insecureHandler: RpcHandler;
-  /** For `serveSnapshot`, selector 5. */
+  /** Handles `serveSnapshot` (protocol selector 5). */
   readonly snapshotHandler: SnapshotHandler;
 }

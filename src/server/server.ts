@@ -1,6 +1,6 @@
 /**
- * A server: named calls answered from replicated state, and the leader's duties. It knows nothing of sockets; front
- * doors and the RPC port call it the same way.
+ * Assembles a server, which serves RPC calls from the replicated state and runs the leader's duties. It does not use
+ * sockets: the HTTP API, DNS and the RPC port all call it through the same interface.
  */
 import { newLeaderEvent } from '../gossip/index.ts';
 import {
@@ -95,86 +95,89 @@ import { ServerSnapshots, type Snapshots } from './snapshots.ts';
 import { aloneMembers } from './standalone.ts';
 import { withFieldLimits } from './write-limits.ts';
 
-/** `performance.leave_drain_time`, ms. */
+/** The default of `performance.leave_drain_time`, in ms. */
 const leaveDrainMsDefault = 5_000;
-/** How long a server that leaves waits to be taken out of the configuration, ms, and how often it looks. */
+/** The timeout and the polling interval of the wait for removal from the Raft configuration, in ms. */
 const leaveWaitMs = 5_000;
 const leaveLookMs = 50;
 
 export interface ServerOptions {
   readonly datacenter: string;
-  /** Where what all datacenters share is written (`primary_datacenter`); left out: here. */
+  /** The datacenter where global data is written (`primary_datacenter`). Defaults to this datacenter. */
   readonly primaryDatacenter?: string;
-  /** How a datacenter that is not the primary copies from it. */
+  /** The replication settings of a secondary datacenter. */
   readonly replication?: {
-    /** Whether tokens are copied as well (`acl.enable_token_replication`). */
+    /** Whether tokens are replicated too (`acl.enable_token_replication`). */
     readonly tokens: boolean;
-    /** What it asks with (`acl.tokens.replication`), "" for none. */
+    /** Returns the replication token (`acl.tokens.replication`), or "" if there is none. */
     readonly token: () => string;
   };
   readonly nodeName: string;
   /** UUID of this node. */
   readonly nodeId: string;
-  /** Address that this server advertises, without port. */
+  /** The advertised address of this server, without a port. */
   readonly address: string;
-  /** RPC port, as the service `consul` shows it. */
+  /** The RPC port, as registered in the `consul` service. */
   readonly serverPort: number;
-  /** Consul version to be compatible with, as the service `consul` shows it. */
+  /** The compatible Consul version, as registered in the `consul` service. */
   readonly version: string;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** The state that `log` applies to. */
+  /** The state store to which `log` applies commands. */
   readonly store: StateStore;
   readonly log: Consensus;
-  /** The members this server sees and the calls it can make; without it the server is alone. */
+  /** Access to the other members. It is omitted for a standalone server. */
   readonly cluster?: Cluster;
   /**
-   * Servers to wait for before the first election (`bootstrap_expect`); 1 makes this server a cluster of its own
-   * (`bootstrap`), 0, the default, waits until others take it in.
+   * The number of servers to wait for before the first election (`bootstrap_expect`). 1 creates a single-server cluster
+   * (`bootstrap`). The default, 0, waits to be added to an existing cluster.
    */
   readonly bootstrapExpect?: number;
-  /** `performance.rpc_hold_timeout`, ms: how long calls wait for a leader; default 7 s. */
+  /** How long calls wait for a leader, in ms (`performance.rpc_hold_timeout`). The default is 7 s. */
   readonly rpcHoldTimeoutMs?: number;
-  /** For clients that have no certificate yet (`auto_encrypt.allow_tls`); without it their calls are refused. */
+  /**
+   * Enables certificate requests from clients that have none yet (`auto_encrypt.allow_tls`). Without it, they are
+   * rejected.
+   */
   readonly autoEncrypt?: AutoEncryptSettings;
   /** The domain in the certificate name of servers, `server.<dc>.<domain>`. The default is `consul`. */
   readonly domain?: string;
   /**
-   * Off by default. `masterToken`: secret of a token that has all rights from the start, "" for none. `remote`: how tokens
-   * are taken that only the primary datacenter knows.
+   * The ACL settings. ACLs are disabled by default. `masterToken` is the secret of the initial management token, or ""
+   * for none. `remote` configures the resolution of tokens through the primary datacenter.
    */
   readonly acl?: AclSettings & { readonly masterToken: string; readonly remote?: RemoteAclSettings };
-  /** Asks those who vouch for who logs in (auth methods); without it only methods that need nobody can be had. */
+  /** The client for requests to identity providers. Without it, only auth methods that need no network access work. */
   readonly http?: HttpClient;
-  /** The data directory, from which an operator may allow another ACL bootstrap. */
+  /** The data directory, where an operator can put the ACL bootstrap reset file. */
   readonly files?: FileStore;
-  /** Wait of a blocking query that names none, ms; default 5 min. */
+  /** The wait time of a blocking query that specifies none, in ms. The default is 5 min. */
   readonly defaultQueryTimeMs?: number;
-  /** Longest wait, ms; default 10 min. */
+  /** The maximum wait time of a blocking query, in ms. The default is 10 min. */
   readonly maxQueryTimeMs?: number;
-  /** Whether to be the certificate authority of a mesh (`connect.enabled`). */
+  /** Whether the server acts as the Connect certificate authority (`connect.enabled`). */
   readonly connectEnabled?: boolean;
-  /** Settings of a new authority (`connect.ca_config`), under the names of the HTTP API. */
+  /** The initial CA settings (`connect.ca_config`), with the field names of the HTTP API. */
   readonly connectSettings?: CaSettings;
-  /** Whether its root is made when it is first asked for, and not by the first leader: for a server that is alone. */
+  /** Whether the root is created on first use instead of by the first leader. This is for standalone servers. */
   readonly connectRootWhenAsked?: boolean;
-  /** Autopilot's settings to begin with; the first leader writes them into the state, where they can be changed. */
+  /** The initial autopilot settings. The first leader writes them to the state, where operators can change them. */
   readonly autopilot?: Omit<AutopilotConfig, 'CreateIndex' | 'ModifyIndex'>;
-  /** Config entries to begin with (`config_entries.bootstrap`); a leader writes those that are not there. */
+  /** The initial config entries (`config_entries.bootstrap`). The leader writes those that do not exist. */
   readonly configEntries?: readonly ConfigEntryBody[];
-  /** Between two questions of the leader after the servers' health, ms; default 2 s. */
+  /** The interval of the leader's server health polls, in ms. The default is 2 s. */
   readonly serverHealthIntervalMs?: number;
-  /** Asks gossip about its keys; without it nothing is encrypted. */
+  /** Runs keyring operations on the gossip pools. Without it, gossip is reported as unencrypted. */
   readonly keyring?: KeyringOperation;
-  /** Sends a user event to all members; without it nobody hears of one. */
+  /** Sends a user event to all members. Without it, events are discarded. */
   readonly broadcastEvent?: BroadcastEvent;
-  /** Shortest TTL a session may have, ms; default 10 s. */
+  /** The minimum session TTL, in ms. The default is 10 s. */
   readonly sessionTtlMinMs?: number;
-  /** How long coordinates are collected before they are written, ms; default 5 s. */
+  /** How long coordinate updates are collected before they are written, in ms. The default is 5 s. */
   readonly coordinatePeriodMs?: number;
-  /** Take no coordinates, sort nothing by distance. */
+  /** Discards coordinate updates and disables sorting by distance. */
   readonly disableCoordinates?: boolean;
 }
 
@@ -182,50 +185,56 @@ export interface Server {
   readonly caller: NamedCaller;
   readonly store: StateStore;
   /**
-   * The rights of a token, null while ACLs are off.
+   * Returns the token's authorizer, or null if ACLs are disabled.
    * @throws CallError `ACL not found`.
    */
   resolveToken(secret: string): Promise<Authorizer | null>;
-  /** The accessor of a token, to be named in logs; "" when there is none. */
+  /** Returns the token's accessor ID for logging, or "" if there is none. */
   accessorOf(secret: string): Promise<string>;
-  /** Grows whenever a token may have other rights; undefined while another datacenter says what tokens may. */
+  /**
+   * A counter that increases whenever token permissions may have changed. It is undefined while tokens are resolved
+   * remotely.
+   */
   readonly rightsEdition: number | undefined;
-  /** How many blocking queries wait at present. */
+  /** The number of waiting blocking queries. */
   readonly blockingQueries: number;
-  /** Whether reads are answered from the state of this server at this moment, asking nobody. */
+  /** Returns whether reads are currently served from this server's state without forwarding. */
   answersReads(allowStale: boolean): boolean;
-  /** Answers calls that come over port 8300. */
+  /** The handlers of the RPC port. */
   readonly rpc: ServerRpc;
-  /** Saves and restores the state as an archive, here or, unless `stale`, where the leader is. */
+  /** Saves and restores snapshot archives. Requests go to the leader unless they are `stale`. */
   readonly snapshots: Snapshots;
-  /** The sections `consul` and `raft` of `info`. */
+  /** Returns the `consul` and `raft` sections of `info`. */
   stats(): {
     readonly consul: Readonly<Record<string, string>>;
     readonly raft: Readonly<Record<string, string>>;
   };
   /**
-   * From now on takes up the leader's duties whenever this server leads, and bootstraps when it is to.
-   * Resolves when the first duties are done if this server leads already, else at once.
+   * Bootstraps the cluster if configured, and runs the leader's duties whenever this server is the leader. If it
+   * already is, the promise resolves after the duties have started. Otherwise it resolves immediately.
    */
   start(): Promise<void>;
   /**
-   * Gossip's LAN pool says something about a member: call it for every member event, also those of this server.
-   * @param kind `reaped` when the member was forgotten.
+   * Handles a member event from the LAN pool. Call it for every event, including this server's own.
+   * @param kind `reaped` if gossip has removed the member from its list.
    */
   memberChanged(member: Member, kind?: 'changed' | 'reaped'): void;
-  /** Before gossip leaves: gives up leadership and the place among the voters, if others can go on. */
+  /**
+   * Gives up leadership and leaves the Raft configuration if other voters remain. Call it before leaving the gossip
+   * pool.
+   */
   prepareLeave(): Promise<void>;
   /**
-   * After gossip has left: refuses calls, and waits for a while until the others have taken this server out of the
-   * configuration.
-   * @param drainMs `performance.leave_drain_time`: how long callers have to notice; default 5 s.
+   * Rejects further calls and waits a limited time for this server's removal from the Raft configuration. Call it after
+   * leaving the gossip pool.
+   * @param drainMs how long clients have to switch servers (`performance.leave_drain_time`). The default is 5 s.
    */
   finishLeave(drainMs?: number): Promise<void>;
-  /** Ends duties and every waiting query; calls that come later fail. Does not stop the log. */
+  /** Stops the leader's duties and rejects all waiting queries and later calls. It does not stop the log. */
   stop(): void;
 }
 
-/** How long the nodes of a restored state have to come back into the pool before they are forgotten, ms. */
+/** How long the nodes of a restored snapshot have to rejoin the gossip pool before they are deregistered, in ms. */
 const rejoinMs = 60_000;
 
 const noHttp: HttpClient = () => Promise.reject(new Error('this server has no way to other web servers'));
@@ -235,7 +244,7 @@ export function createServer(options: ServerOptions): Server {
   const logger = options.logger.named('server');
   const wan = cluster?.wan;
   const members = cluster === undefined ? aloneMembers(options) : () => cluster.members();
-  // Filled at the start: gossip may be made after this server.
+  // The index is filled in `start`, because the gossip pool may be created after this server.
   const lan = new LanServers(datacenter);
 
   const queries = new BlockingQueries({
@@ -377,7 +386,7 @@ export function createServer(options: ServerOptions): Server {
       },
       establish: async () => {
         if (options.acl?.enabled === true) {
-          // Elsewhere the first policies and tokens are copies.
+          // A secondary replicates the built-in policy and tokens from the primary.
           if (primary.isHere) await initialiseAcl(aclEndpoint, options.acl.masterToken, logger);
           reaper.start();
         }
@@ -388,7 +397,7 @@ export function createServer(options: ServerOptions): Server {
           await log.propose({ type: 'Autopilot', request: { Datacenter: datacenter, Config, CAS: false } });
         }
         for (const Entry of (primary.isHere && options.configEntries) || []) {
-          // Only what nobody has written yet.
+          // With the index 0, the check-and-set writes the entry only if it does not exist.
           const given = { ...normalConfigEntry(Entry), ModifyIndex: 0 };
           await log.propose({
             type: 'ConfigEntry',
@@ -457,7 +466,7 @@ export function createServer(options: ServerOptions): Server {
       ask: (request) => answer('Internal.KeyringOperation', request),
     }),
     ...internalHandlers(endpoint),
-    // oxlint-disable-next-line require-await -- a refusal must become a rejection, and nothing here waits
+    // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
     'Internal.Copies': async (request) => {
       requireDatacenter(endpoint, request);
       return { Primary: primary.datacenter, Copies: replication.states };
@@ -591,7 +600,7 @@ export function createServer(options: ServerOptions): Server {
   };
 }
 
-/** How other datacenters are, from the WAN pool. */
+/** Builds the handlers that list datacenters from the WAN pool. */
 function wanHandlers(wan: Wan): Partial<Handlers> {
   return {
     'Catalog.ListDatacenters': () => Promise.resolve(wan.datacenters()),

@@ -1,11 +1,12 @@
 /**
- * Reads of a hundred thousand rows. An answer is one state's, so it is made at once; what it is made of is made before,
- * in turns of the event loop and once for all who wait. Then little is left to do: what has changed meanwhile.
+ * Prepares reads of up to 100,000 rows. A response must reflect one state, so it is built synchronously. The store
+ * views that it needs are built beforehand in time slices, once for all waiting requests, which leaves only the latest
+ * changes to process.
  */
 import { type Clock, inTurns } from '../interfaces/index.ts';
 import type { LongRead, StateStore } from '../state/index.ts';
 
-/** What an answer needs that may be long, and of what. */
+/** Identifies a potentially large store view that a response needs. */
 export interface Need {
   readonly read: LongRead;
   readonly name?: string;
@@ -21,7 +22,10 @@ export class LongReads {
     this.#clock = clock;
   }
 
-  /** @returns undefined when there is nothing to wait for. */
+  /**
+   * Builds the view.
+   * @returns undefined if it is already complete.
+   */
   prepare({ read, name = '' }: Need): Promise<void> | undefined {
     const making = this.#store.making(read, name);
     if (making === undefined) return undefined;

@@ -1,6 +1,6 @@
 /**
- * Saving the state of all as a file, and going back to it: a compressed archive, made or taken by the leader, or by any
- * server when a stale one will do. The same for front doors and for port 8300.
+ * Saves and restores the cluster state as a compressed archive, for both the HTTP API and the RPC port. The leader
+ * handles these operations, but any server can save a stale snapshot.
  */
 import { pipeline, Readable } from 'node:stream';
 import { createGunzip, createGzip } from 'node:zlib';
@@ -15,19 +15,19 @@ import { asCallError, type Forwarding } from './forwarding.ts';
 import type { Consensus } from './log/command-log.ts';
 
 /**
- * An archive is unpacked in memory before any of it is used: it must not be larger than this, bytes, nor all that are
- * at a time. The state that it becomes is several times as large: more has no place in a heap of the usual size.
+ * The maximum total size of the archives being restored, in bytes. An archive is unpacked in memory before it is used.
+ * The resulting state is several times larger, so more would not fit in a heap of the usual size.
  */
 const archiveBytesMax = 1024 ** 3;
 
 export interface SnapshotTarget {
   readonly datacenter: string;
   readonly token: string;
-  /** Any server may answer. */
+  /** Whether any server may handle the request. */
   readonly stale: boolean;
 }
 
-/** A compressed archive, and what is to be said about it; `Index` is the snapshot's. */
+/** A compressed archive and its query metadata. `Index` is the snapshot's index. */
 export interface SavedSnapshot {
   readonly meta: QueryMeta;
   readonly archive: AsyncIterable<Uint8Array>;
@@ -36,7 +36,10 @@ export interface SavedSnapshot {
 export interface Snapshots {
   /** @throws CallError */
   save(target: SnapshotTarget, signal?: AbortSignal): Promise<SavedSnapshot>;
-  /** Replaces the state of the whole cluster by that of a compressed archive. @throws CallError */
+  /**
+   * Replaces the state of the whole cluster with the contents of a compressed archive.
+   * @throws CallError
+   */
   restore(target: SnapshotTarget, archive: AsyncIterable<Uint8Array>, signal?: AbortSignal): Promise<void>;
 }
 
@@ -48,7 +51,7 @@ export class ServerSnapshots implements Snapshots {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #onRestored: () => void;
-  /** Bytes of the archives that are being unpacked and restored. */
+  /** The total size of the archives that are being unpacked and restored, in bytes. */
   #unpackedBytes = 0;
 
   constructor(parts: {
@@ -58,7 +61,7 @@ export class ServerSnapshots implements Snapshots {
     readonly resolver: AclResolver;
     readonly clock: Clock;
     readonly logger: Logger;
-    /** The state is another one now. */
+    /** Called after the state has been replaced. */
     readonly onRestored: () => void;
   }) {
     this.#log = parts.log;
@@ -110,7 +113,7 @@ export class ServerSnapshots implements Snapshots {
     this.#onRestored();
   }
 
-  /** The same over port 8300. */
+  /** Handles save and restore requests on the RPC port. */
   get handler(): SnapshotHandler {
     return async ({ Op, Datacenter, Token, AllowStale }, archive) => {
       const target = { datacenter: Datacenter, token: Token, stale: AllowStale };
@@ -157,13 +160,13 @@ export class ServerSnapshots implements Snapshots {
 }
 
 function gzipped(pieces: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
-  // Its failure shows where it is read.
+  // The callback ignores errors because the reader of the stream receives them.
   return pipeline(Readable.from(pieces), createGzip(), () => undefined);
 }
 
 /**
- * @param count is told of each piece before it is kept, and may refuse.
- * @throws CallError in the peer's words when it is no archive, cut off, or damaged.
+ * @param count is called with the size of each chunk before it is stored, and can throw to abort.
+ * @throws CallError with Consul's message if the archive is invalid, truncated or corrupt.
  */
 async function unpacked(archive: AsyncIterable<Uint8Array>, count: (bytes: number) => void): Promise<ArchiveContent> {
   const gunzip = pipeline(Readable.from(archive), createGunzip(), () => undefined);

@@ -1,4 +1,4 @@
-/** A server without a gossip pool is its own only member. */
+/** Builds the member list of a server without a gossip pool, which contains only that server. */
 import { consulServerTags, ownRevision } from '../gossip/index.ts';
 import { consulMemberProtocol, type Member, memberStatus } from '../model/index.ts';
 

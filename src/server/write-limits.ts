@@ -3,7 +3,7 @@ import { CallError, type CallName, storedFieldProblem } from '../model/index.ts'
 import { callKinds } from '../rpc/index.ts';
 import type { Handler, Handlers } from './endpoint-context.ts';
 
-/** Records from before the limits must stay deletable. The datacenters write their federation states themselves. */
+/** Records that predate the limits must remain deletable. Federation states are written by servers, not by users. */
 const exemptCall = /Delete$|Deregister$|^FederationState\./;
 
 export function withFieldLimits(handlers: Handlers): Handlers {
