@@ -1,4 +1,4 @@
-/** What asks for every token, whoever asks. */
+/** The `ACL.TokenList` request fields that select all tokens. */
 export const allTokens = {
   IncludeLocal: true,
   IncludeGlobal: true,

@@ -1,5 +1,5 @@
-// Clients that watch as clients do: each asks again with the index it got. Whatever is written at the same time, each
-// ends with what a plain read says, and came back only when its index had moved.
+// Simulates clients that repeat a blocking query with the last index they received. Under any concurrent writes, each
+// client must end with the result of a plain read, and its query must return only when the index has increased.
 import {
   type Arbitrary,
   array,
@@ -59,7 +59,7 @@ function send({ call }: Single, given: Write): Promise<unknown> {
     case 'delete':
       return call('KVS.Apply', { Op: given.op, DirEnt: { Key: given.key, Value: Buffer.from([given.value]) } });
     case 'session':
-      // A node that nobody has registered yet has no sessions: the refusal is an answer too.
+      // Creating a session fails if the node is not registered yet, which is a valid outcome here.
       return call('Session.Apply', { Op: 'create', Session: { Node: given.node } }).catch(() => undefined);
   }
 }
@@ -91,13 +91,16 @@ const queries: Readonly<Record<string, Query>> = {
   ),
 };
 
-/** Lets everything that is ready happen; nothing here waits for a timer. */
+/** Runs all pending callbacks. Nothing in this test waits for a timer. */
 const settle = (): Promise<void> => new Promise((done) => setImmediate(done));
 
 const textOf = (reply: object): string =>
   JSON.stringify(reply, (_, item: unknown) => (typeof item === 'bigint' ? String(item) : item));
 
-/** What it says. The index of an answer about nothing moves with the tables, and nobody need be told of that. */
+/**
+ * Serializes a response for comparison. The index of an empty result is left out, because it follows the table's index
+ * and watchers need not wake for that.
+ */
 const saidBy = ({ Index, ...said }: { readonly Index: number }): string => {
   const nothing = Object.values(said).some((part) => part === null || (Array.isArray(part) && part.length === 0));
   return nothing ? textOf(said) : `${Index}: ${textOf(said)}`;
@@ -121,7 +124,7 @@ class Watcher {
       const reply = await this.#query(single, index).catch(() => undefined);
       if (reply === undefined) return;
       if (this.#ended) return;
-      expect(reply.Index, `${this.name} came back with the index it had`).toBeGreaterThan(index);
+      expect(reply.Index, `${this.name} returned an unchanged index`).toBeGreaterThan(index);
       this.reply = reply;
       this.returns++;
     }
@@ -132,7 +135,7 @@ class Watcher {
   }
 }
 
-test('watchers miss nothing, and come back only when their index has moved', async () => {
+test('watchers miss no change and return only when their index has increased', async () => {
   await assertProperty(
     asyncProperty(
       array(array(write, { minLength: 1, maxLength: 3 }), { minLength: 1, maxLength: 12 }),
@@ -152,8 +155,8 @@ test('watchers miss nothing, and come back only when their index has moved', asy
             const now = await queries[watcher.name]!(single, 0);
             const about = `${watcher.name} after ${JSON.stringify(batch)}`;
             expect(saidBy(watcher.reply!), about).toBe(saidBy(now));
-            expect(now.Index, `${about}: the index fell`).toBeGreaterThanOrEqual(index);
-            // One return for each move at most, none without.
+            expect(now.Index, `${about}: the index decreased`).toBeGreaterThanOrEqual(index);
+            // A watcher returns at most once per write, and never if the index is unchanged.
             expect(watcher.returns - returns, `${about}: returns`).toBeLessThanOrEqual(
               now.Index > index ? batch.length : 0,
             );

@@ -1,4 +1,4 @@
-// Datacenters of one server each, in memory, on one virtual clock; any of them can be out of reach for the others.
+// Simulates in-memory datacenters with one server each and a shared virtual clock. Any of them can be made unreachable.
 import { decodeShape, encodeShape, type Shape } from '../../../src/codec/index.ts';
 import type { Logger } from '../../../src/interfaces/index.ts';
 import type { CallName, CallReply, CallRequest } from '../../../src/model/index.ts';
@@ -15,7 +15,7 @@ const metrics = { count() {}, gauge() {}, sample() {} };
 export interface Datacenter {
   readonly server: Server;
   readonly store: StateStore;
-  /** Calls that came from elsewhere, as `KVS.Get token`. */
+  /** The calls received from other datacenters, formatted as `KVS.Get token`. */
   readonly asked: string[];
   readonly call: <M extends CallName>(
     method: M,
@@ -26,7 +26,7 @@ export interface Datacenter {
 
 export class Datacenters {
   readonly clock = new VirtualClock();
-  /** Datacenters that the others do not reach. */
+  /** The datacenters that are currently unreachable. */
   readonly away = new Set<string>();
   readonly #all = new Map<string, Datacenter>();
 

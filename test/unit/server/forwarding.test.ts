@@ -19,7 +19,7 @@ const third = '10.0.0.3:8300';
 let clock: VirtualClock;
 let state: { isLeader: boolean; leaderAddress: string; lastContactNs: number; isReady: boolean };
 let changeLeader: (to: string) => void;
-/** What the other servers say; the name of the server asked, and what. */
+/** The calls sent to other servers, as server name and method. `respond` supplies their responses. */
 let asked: string[];
 let says: (server: string, attempt: number, signal: AbortSignal | undefined) => Promise<unknown>;
 let verifies: () => Promise<void>;
@@ -104,7 +104,10 @@ const put = () =>
     undefined,
   ) as unknown as Promise<string>;
 
-/** Lets virtual time go on until `work` is done. @returns what it said and how long it took. */
+/**
+ * Advances virtual time until `work` settles.
+ * @returns its result or error message, and the elapsed time.
+ */
 async function timed(work: Promise<unknown>): Promise<{ readonly said: unknown; readonly tookMs: number }> {
   const began = clock.monotonicMs();
   let isDone = false;
@@ -117,7 +120,7 @@ async function timed(work: Promise<unknown>): Promise<{ readonly said: unknown; 
   return { said: await said, tookMs: clock.monotonicMs() - began };
 }
 
-describe('a call stays here', () => {
+describe('whether a call is served locally', () => {
   const stale = { Datacenter: 'dc1', AllowStale: true };
   test.each([
     ['a read on the leader', 'KVS.Get', { Datacenter: 'dc1' }, { isReady: true }, true],
@@ -133,16 +136,22 @@ describe('a call stays here', () => {
     ['a read on a follower', 'KVS.Get', { Datacenter: 'dc1' }, {}, false],
     ['a stale read on a follower', 'KVS.Get', stale, {}, true],
     ['a stale read without a leader', 'KVS.Get', stale, { leaderAddress: '' }, true],
-    ['a stale read on who never heard of one', 'KVS.Get', stale, { lastContactNs: Number.MAX_SAFE_INTEGER }, false],
-    ['a write that would do stale', 'KVS.Apply', stale, {}, false],
-    ['what only the leader knows', 'Session.Renew', stale, {}, false],
-    ['what every server knows', 'Status.Leader', { Datacenter: '' }, { leaderAddress: '' }, true],
-    ['what every server of another datacenter knows', 'Status.Leader', { Datacenter: 'dc2' }, {}, false],
+    [
+      'a stale read on a server that never had a leader',
+      'KVS.Get',
+      stale,
+      { lastContactNs: Number.MAX_SAFE_INTEGER },
+      false,
+    ],
+    ['a write with AllowStale', 'KVS.Apply', stale, {}, false],
+    ['a leader-only method with AllowStale', 'Session.Renew', stale, {}, false],
+    ['a method that any server serves', 'Status.Leader', { Datacenter: '' }, { leaderAddress: '' }, true],
+    ['a method that any server serves, for another datacenter', 'Status.Leader', { Datacenter: 'dc2' }, {}, false],
     ['a call without arguments', 'Status.RaftStats', null, {}, true],
     ['a call for another datacenter', 'KVS.Get', { Datacenter: 'dc2', AllowStale: true }, { isReady: true }, false],
-    ['a call for none', 'KVS.Get', { Datacenter: '' }, { isReady: true }, false],
+    ['a call with an empty datacenter', 'KVS.Get', { Datacenter: '' }, { isReady: true }, false],
     [
-      'a question about another datacenter',
+      'a local read of another datacenter’s federation state',
       'FederationState.Get',
       { Datacenter: 'dc2', TargetDatacenter: 'dc1' },
       { isReady: true },
@@ -155,18 +164,18 @@ describe('a call stays here', () => {
 });
 
 describe('a follower', () => {
-  test('asks the leader', async () => {
+  test('forwards calls to the leader', async () => {
     expect(await get()).toBe('from s2');
     expect(await put()).toBe('from s2');
     expect(asked).toEqual(['s2 KVS.Get', 's2 KVS.Apply']);
   });
 
-  test('asks a leader that gossip does not know at its address', async () => {
+  test('uses the Raft address of a leader that is not in the gossip pool', async () => {
     state.leaderAddress = '[2001:db8::1]:8300';
     expect(await get()).toBe('from [2001:db8::1]:8300');
   });
 
-  test('waits for a leader, then asks it', async () => {
+  test('waits for a leader and then forwards the call', async () => {
     state.leaderAddress = '';
     clock.after(3000, () => changeLeader(third));
     const { said, tookMs } = await timed(get());
@@ -175,13 +184,13 @@ describe('a follower', () => {
     expect(tookMs).toBeLessThan(3000 + holdMs / 16);
   });
 
-  test('answers itself when it has become the leader meanwhile', async () => {
+  test('serves the call itself if it becomes the leader while waiting', async () => {
     state.leaderAddress = '';
     clock.after(1000, () => changeLeader(own));
     expect((await timed(put())).said).toBe('here');
   });
 
-  test('gives up waiting after the hold time', async () => {
+  test('stops waiting after the hold time', async () => {
     state.leaderAddress = '';
     const { said, tookMs } = await timed(put());
     expect(said).toBe('No cluster leader');
@@ -189,7 +198,7 @@ describe('a follower', () => {
     expect(tookMs).toBeGreaterThan(holdMs - holdMs / 16);
   });
 
-  test('waits no longer than its caller', async () => {
+  test('stops waiting when the caller aborts', async () => {
     state.leaderAddress = '';
     const abort = new AbortController();
     clock.after(500, () => abort.abort(new Error('the client has gone')));
@@ -199,11 +208,11 @@ describe('a follower', () => {
   });
 
   test.each([
-    ['a leader that is none any more', new RpcError('server', 'No cluster leader'), true, true],
+    ['a leader that has stepped down', new RpcError('server', 'No cluster leader'), true, true],
     ['a refused connection', new RpcError('connect', 'connection refused'), true, true],
     ['a lost connection', new RpcError('lost', 'EOF'), true, false],
-    ['the failure of the call', new RpcError('server', 'Permission denied'), false, false],
-  ])('%s', async (_, failure, retriesReads, retriesWrites) => {
+    ['an error from the handler', new RpcError('server', 'Permission denied'), false, false],
+  ])('retries only where it is safe after %s', async (_, failure, retriesReads, retriesWrites) => {
     says = async (server, attempt) => {
       if (attempt === 1) throw failure;
       return `from ${server}`;
@@ -231,7 +240,7 @@ describe('a follower', () => {
     });
   };
 
-  test('asks the next leader when the one it asked leads no more', async () => {
+  test('retries a read on the new leader after a leader change', async () => {
     says = frozenAtFirst;
     clock.after(2000, () => changeLeader(third));
     const { said, tookMs } = await timed(get());
@@ -239,7 +248,7 @@ describe('a follower', () => {
     expect(tookMs).toBeLessThan(2000 + holdMs / 16);
   });
 
-  test('gives a write up whose leader is gone, because nobody knows what became of it', async () => {
+  test('fails a write after a leader change, because its outcome is unknown', async () => {
     says = frozenAtFirst;
     clock.after(2000, () => changeLeader(third));
     const { said, tookMs } = await timed(put());
@@ -248,7 +257,7 @@ describe('a follower', () => {
     expect(asked).toEqual(['s2 KVS.Apply']);
   });
 
-  test('takes the answer of a leader that was deposed meanwhile', async () => {
+  test('accepts a write’s response from a leader that was deposed in the meantime', async () => {
     says = async (server) => await new Promise((resolve) => clock.after(3000, () => resolve(`from ${server}`)));
     clock.after(2000, () => changeLeader(third));
     expect((await timed(put())).said).toBe('from s2');
@@ -256,7 +265,7 @@ describe('a follower', () => {
 });
 
 describe('a leader', () => {
-  test('asks the others before a consistent answer', async () => {
+  test('verifies its leadership before a consistent read', async () => {
     changeLeader(own);
     let verified = 0;
     verifies = async () => void verified++;
@@ -264,7 +273,7 @@ describe('a leader', () => {
     expect(verified).toBe(1);
   });
 
-  test('that cannot be sure is none', async () => {
+  test('forwards a consistent read if the verification fails', async () => {
     changeLeader(own);
     verifies = async () => {
       verifies = async () => {};
@@ -274,7 +283,7 @@ describe('a leader', () => {
     expect((await timed(get({ RequireConsistent: true }))).said).toBe('from s2');
   });
 
-  test('that is not ready in time says so', async () => {
+  test('returns an error if it is not ready within the hold time', async () => {
     Object.assign(state, { isLeader: true, leaderAddress: own });
     expect((await timed(get({ RequireConsistent: true }))).said).toBe('Not ready to serve consistent reads');
     expect((await timed(get())).said).toBe('No cluster leader');
@@ -284,18 +293,18 @@ describe('a leader', () => {
 describe('another datacenter', () => {
   const server = (name: string): RpcServerAddress => ({ name, datacenter: 'dc2', address: '192.0.2.1', port: 8300 });
 
-  test.each(['', 'dc9'])('%j cannot be reached', async (Datacenter) => {
+  test.each(['', 'dc9'])('named %j has no route', async (Datacenter) => {
     await expect(get({ Datacenter })).rejects.toThrow(new CallError('No path to datacenter'));
     wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [], coordinates: () => [] };
     await expect(get({ Datacenter })).rejects.toThrow(new CallError('No path to datacenter'));
   });
 
-  test('whose servers are gone cannot be reached', async () => {
+  test('is unreachable if it has no live servers', async () => {
     wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [], coordinates: () => [] };
     await expect(get({ Datacenter: 'dc2' })).rejects.toThrow('Remote DC has no server currently reachable');
   });
 
-  test('is asked at its first server that can be reached', async () => {
+  test('is called through its first reachable server', async () => {
     wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [server('a'), server('b')], coordinates: () => [] };
     says = async (name) => {
       if (name === 'a') throw new RpcError('connect', 'connection refused');
@@ -309,7 +318,7 @@ describe('another datacenter', () => {
     expect(asked).toHaveLength(3);
   });
 
-  test('that falls silent is given up, and one that only takes long is waited for', async () => {
+  test('fails the call if a ping times out, but is awaited if it is only slow', async () => {
     wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [server('a')], coordinates: () => [] };
     const silence = (signal: AbortSignal | undefined): Promise<never> =>
       new Promise((_, reject) =>
@@ -325,7 +334,7 @@ describe('another datacenter', () => {
     expect(await timed(get({ Datacenter: 'dc2' }))).toEqual({ said: 'late', tookMs: 30_000 });
   });
 
-  test('does not see tokens that mean nothing there', async () => {
+  test('does not receive local tokens', async () => {
     wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [server('a')], coordinates: () => [] };
     localTokens.add('local');
     await get({ Datacenter: 'dc2', Token: 'local' });

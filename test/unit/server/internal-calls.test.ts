@@ -11,25 +11,25 @@ const context = { remote: { address: '192.0.2.1', port: 1 }, signal: new AbortCo
 const master = '11111111-2222-4333-8444-555555555555';
 const acl = { enabled: true, defaultPolicy: 'deny', keyListPolicy: false, masterToken: master } as const;
 
-/** A call as it comes in over port 8300. */
+/** Makes a call through the handlers of the RPC port. */
 async function rpc<M extends AnyCallName>({ server }: Single, method: M, request: object): Promise<AnyCallReply<M>> {
   const { handler, insecureHandler } = server.rpc;
   const serve = method in insecureMethods ? insecureHandler : handler;
   return (await serve(method, { Datacenter: 'dc1', ...request }, context)) as AnyCallReply<M>;
 }
 
-test('every call of port 8300 is answered, and one place says by whom', () => {
+test('every method of the RPC port has an entry in the routing table', () => {
   expect(Object.keys(callKinds).toSorted()).toEqual(Object.keys(serverMethods).toSorted());
 });
 
-describe('a lone server', () => {
+describe('a standalone server', () => {
   let single: Single;
   beforeEach(async () => {
     single = singleServer();
     await single.server.start();
   });
 
-  test('says how its log stands', async () => {
+  test('returns its Raft statistics', async () => {
     expect(await single.server.rpc.handler('Status.RaftStats', null, context)).toEqual({
       LastContact: '0',
       LastTerm: 2,
@@ -37,11 +37,11 @@ describe('a lone server', () => {
     });
   });
 
-  test('names its services', async () => {
+  test('lists its services', async () => {
     expect(await rpc(single, 'Catalog.ServiceList', {})).toMatchObject({ Services: [{ Name: 'consul' }] });
   });
 
-  test('answers what a front door asks as well', async () => {
+  test('also serves the public API’s methods on the RPC port', async () => {
     expect(await rpc(single, 'Status.Leader', {})).toBe('127.0.0.1:8300');
   });
 
@@ -53,12 +53,12 @@ describe('a lone server', () => {
     ['ConnectCA.SignIntermediate', { CSR: '' }, 'Connect must be enabled in order to use this endpoint'],
     ['Catalog.ServiceList', { Datacenter: '' }, 'No path to datacenter'],
     ['AutoEncrypt.Sign', { Datacenter: 'dc2', CSR: '' }, 'No path to datacenter'],
-  ] as const)('refuses %s %j', async (method, request, message) => {
+  ] as const)('rejects %s %j', async (method, request, message) => {
     await expect(rpc(single, method, request)).rejects.toThrow(message);
   });
 });
 
-describe('tokens as agents resolve them', () => {
+describe('token resolution for agents', () => {
   let single: Single;
   let policyId: string;
   let otherId: string;
@@ -89,7 +89,7 @@ describe('tokens as agents resolve them', () => {
     });
   });
 
-  test('are told their own policies and roles, and no others', async () => {
+  test('a token resolves only its own policies and roles', async () => {
     const Token = token.SecretID;
     const own = await rpc(single, 'ACL.PolicyResolve', { Token, PolicyIDs: [policyId, otherId] });
     expect(own.Policies.map(({ Name }) => Name)).toEqual(['web']);
@@ -101,14 +101,14 @@ describe('tokens as agents resolve them', () => {
     expect(resolved.Policies.map(({ Name }) => Name)).toEqual(['in-role']);
   });
 
-  test('have nothing when they are nobody’s', async () => {
+  test('the anonymous token resolves no policies, and an unknown token is rejected', async () => {
     expect(await rpc(single, 'ACL.PolicyResolve', { PolicyIDs: [policyId] })).toMatchObject({ Policies: [] });
     await expect(rpc(single, 'ACL.PolicyResolve', { Token: 'unknown', PolicyIDs: [] })).rejects.toThrow(
       'ACL not found',
     );
   });
 
-  test('are read in numbers by who may read ACLs', async () => {
+  test('batch reads require acl:read', async () => {
     const AccessorIDs = [token.AccessorID, '99999999-0000-4000-8000-000000000000'];
     const all = await rpc(single, 'ACL.TokenBatchRead', { Token: master, AccessorIDs });
     expect(all).toMatchObject({ Tokens: [{ SecretID: token.SecretID }], Redacted: false, Removed: true });
@@ -123,7 +123,7 @@ describe('tokens as agents resolve them', () => {
     }
   });
 
-  test('keep their secrets from who may only read', async () => {
+  test('batch reads redact secrets without acl:write', async () => {
     const readerPolicy = await policy('reader', 'acl = "read"');
     const reader = await rpc(single, 'ACL.TokenSet', {
       Token: master,
@@ -136,7 +136,7 @@ describe('tokens as agents resolve them', () => {
     expect(Tokens[0]?.SecretID).toBe('<hidden>');
   });
 
-  test('see only the names of services that they may', async () => {
+  test('the service list contains only readable services', async () => {
     await rpc(single, 'Catalog.Register', {
       Token: master,
       Node: 'n',
@@ -151,7 +151,7 @@ describe('tokens as agents resolve them', () => {
     expect(await names(anonymousTokenSecret)).toEqual([]);
   });
 
-  test('of before there were policies are bootstrapped once', async () => {
+  test('the legacy bootstrap works only once', async () => {
     await expect(rpc(single, 'ACL.Bootstrap', {})).rejects.toThrow(/^ACL bootstrap no longer allowed/);
     single = singleServer({ acl: { ...acl, masterToken: '' } });
     await single.server.start();
@@ -179,7 +179,7 @@ describe('certificates', () => {
     trustDomain = (await single.call('ConnectCA.Roots', {})).TrustDomain;
   });
 
-  test('a client agent gets its first one, for the trust domain it did not know', async () => {
+  test('a client agent receives its first certificate without knowing the trust domain', async () => {
     const CSR = await request('spiffe://unknown/agent/client/dc/dc1/id/n1');
     const reply = await rpc(single, 'AutoEncrypt.Sign', { CSR });
     const uri = `spiffe://${trustDomain}/agent/client/dc/dc1/id/n1`;
@@ -195,7 +195,7 @@ describe('certificates', () => {
     expect(certificate.checkIssued(new X509Certificate(reply.ConnectCARoots.Roots[0]!.RootCert))).toBe(true);
   });
 
-  test('and renews it as services do', async () => {
+  test('a client agent renews its certificate with ConnectCA.Sign', async () => {
     const CSR = await request(`spiffe://${trustDomain}/agent/client/dc/dc1/id/n1`);
     expect(await rpc(single, 'ConnectCA.Sign', { CSR })).toMatchObject({ Agent: 'n1' });
   });
@@ -203,11 +203,11 @@ describe('certificates', () => {
   test.each([
     ['spiffe://unknown/ns/default/dc/dc1/svc/web', 'SPIFFE ID in CSR must be an agent ID'],
     ['spiffe://unknown/agent/client/dc/dc2/id/n1', 'from a different datacenter: dc2'],
-  ])('not for %s', async (uri, message) => {
+  ])('AutoEncrypt.Sign rejects %s', async (uri, message) => {
     await expect(rpc(single, 'AutoEncrypt.Sign', { CSR: await request(uri) })).rejects.toThrow(message);
   });
 
-  test('another datacenter gets an authority of its own below ours', async () => {
+  test('another datacenter receives an intermediate signed by the root', async () => {
     const pem = await rpc(single, 'ConnectCA.SignIntermediate', { CSR: await request(`spiffe://${trustDomain}`) });
     const certificate = new X509Certificate(pem);
     const { Roots } = await single.call('ConnectCA.Roots', {});

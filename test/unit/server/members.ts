@@ -1,4 +1,4 @@
-// Members of a LAN pool as gossip tells of them.
+// Builds LAN pool members for tests.
 import { consulClientTags, consulServerTags, type ServerTagFacts } from '../../../src/gossip/index.ts';
 import { consulMemberProtocol, type Member, memberStatus } from '../../../src/model/index.ts';
 
@@ -8,7 +8,7 @@ type More = Partial<ServerTagFacts> & {
   readonly tags?: Readonly<Record<string, string>>;
 };
 
-/** The id of a server. */
+/** Returns the ID of a test server. */
 export const idOf = (number: number): string => `0000000${number}-0000-4000-8000-000000000000`;
 
 /** Server `s<number>` at 10.0.0.<number>. */

@@ -1,4 +1,4 @@
-// What agents of Consul versions after 1.8 send to port 8300, in their bytes, and what they rely on in the answer.
+// Tests the encoded RPC requests of agents newer than Consul 1.8, and the responses that they rely on.
 import { beforeEach, describe, expect, test } from 'vitest';
 import { decodeMsgpack, decodeShape, encodeMsgpack, encodeShape, type MsgpackValue } from '../../../src/codec/index.ts';
 import { callShapes } from '../../../src/model/wire/index.ts';
@@ -13,7 +13,7 @@ beforeEach(async () => {
   await single.server.start();
 });
 
-/** Every field that such an agent writes; older ones lack the last three. */
+/** All fields that such an agent sends. Older agents omit the last three. */
 const healthRequest: Readonly<Record<string, MsgpackValue>> = {
   Datacenter: 'dc1',
   NodeMetaFilters: null,
@@ -44,7 +44,7 @@ async function instances(fields: Readonly<Record<string, MsgpackValue>>): Promis
   return (answer as typeof reply.zero).Nodes.map(({ Node }) => Node.Node);
 }
 
-describe('an agent that leaves the choice of healthy instances to the servers', () => {
+describe('an agent that requests server-side health filtering', () => {
   beforeEach(async () => {
     const web = { ServiceID: 'web', ServiceName: 'web' };
     const states = [
@@ -64,16 +64,20 @@ describe('an agent that leaves the choice of healthy instances to the servers', 
   });
 
   test.each([
-    ['all', { HealthFilterType: 0n }, ['critical', 'gone', 'passing', 'warning']],
-    ['all, as one that does not know the field', {}, ['critical', 'gone', 'passing', 'warning']],
-    ['none that is critical, for DNS', { HealthFilterType: 1n }, ['passing', 'warning']],
-    ['passing ones alone', { HealthFilterType: 2n }, ['passing']],
-    ['none that is critical, of those with a tag', { HealthFilterType: 1n, TagFilter: true, ServiceTags: ['x'] }, []],
-  ])('gets %s', async (_, fields, expected) => {
+    ['all instances for filter type 0', { HealthFilterType: 0n }, ['critical', 'gone', 'passing', 'warning']],
+    ['all instances if it omits the field', {}, ['critical', 'gone', 'passing', 'warning']],
+    ['the non-critical instances, as used for DNS', { HealthFilterType: 1n }, ['passing', 'warning']],
+    ['only the passing instances', { HealthFilterType: 2n }, ['passing']],
+    [
+      'only the non-critical instances that match a tag',
+      { HealthFilterType: 1n, TagFilter: true, ServiceTags: ['x'] },
+      [],
+    ],
+  ])('receives %s', async (_, fields, expected) => {
     expect((await instances(fields)).toSorted()).toEqual(expected);
   });
 
-  test('does not get an instance any more that turns critical', async () => {
+  test('no longer receives an instance that becomes critical', async () => {
     expect(await instances({ HealthFilterType: 2n })).toEqual(['passing']);
     await single.call('Catalog.Register', {
       Node: 'passing',
@@ -84,7 +88,7 @@ describe('an agent that leaves the choice of healthy instances to the servers', 
   });
 });
 
-test('the wish travels on to the server that answers, and nothing does when there is none', () => {
+test('HealthFilterType is preserved when a request is forwarded, and omitted if it is 0', () => {
   const { request } = callShapes['Health.ServiceNodes'];
   const passedOn = (fields: Readonly<Record<string, MsgpackValue>>): unknown =>
     decodeMsgpack(encodeShape(request, decodeShape(request, encodeMsgpack({ ...healthRequest, ...fields }))));

@@ -29,8 +29,8 @@ const secondary = async (options: Parameters<Datacenters['add']>[1] = {}): Promi
   return made;
 };
 
-describe('what all datacenters share is written in the primary one', () => {
-  test('a config entry', async () => {
+describe('global data is written in the primary datacenter', () => {
+  test('a config entry is stored in the primary', async () => {
     const branch = await secondary();
     expect(await branch.call('ConfigEntry.Apply', config)).toBe(true);
     expect(primary.asked).toContain('ConfigEntry.Apply');
@@ -43,14 +43,14 @@ describe('what all datacenters share is written in the primary one', () => {
     ['ACL.PolicySet', { Policy: { ID: '', Name: 'p', Rules: '', Syntax: 0, Datacenters: null, Description: '' } }],
     ['ACL.TokenSet', { Create: true, ACLToken: emptyToken }],
     ['ACL.TokenList', allTokens],
-  ])('%s goes there', async (method, request, connectEnabled = false) => {
+  ])('%s is forwarded to the primary', async (method, request, connectEnabled = false) => {
     const branch = await secondary({ connectEnabled });
-    // Whether it is allowed is for the primary to say.
+    // The primary may deny the call. Only the routing matters here.
     await branch.call(method, request as CallRequest<typeof method>).catch(() => undefined);
     expect(primary.asked).toContain(method);
   });
 
-  test('not so intentions without a mesh, reads, and keys', async () => {
+  test('reads, KV writes and intentions without Connect are not forwarded', async () => {
     const branch = await secondary();
     const Intention = { SourceName: 'a', DestinationName: 'b', Action: 'deny' } as const;
     await branch.call('Intention.Apply', { Op: 'create', Intention });
@@ -59,7 +59,7 @@ describe('what all datacenters share is written in the primary one', () => {
     for (const call of ['Intention.Apply', 'ConfigEntry.List', 'KVS.Apply']) expect(primary.asked).not.toContain(call);
   });
 
-  test('a local token stays where it was made, if tokens are kept there', async () => {
+  test('a local token is not forwarded if token replication is enabled', async () => {
     const branch = await secondary({ replication: { tokens: true, token: () => 'x' } });
     const ACLToken: ACLToken = { ...emptyToken, Local: true };
     await branch.call('ACL.TokenSet', { Create: true, ACLToken }).catch(() => undefined);

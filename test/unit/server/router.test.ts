@@ -1,4 +1,4 @@
-// A client agent's way to servers on virtual time: which server is turned to, what is tried again, and for how long.
+// Tests a client agent's RPC router in virtual time: server selection, retries and timeouts.
 import { getEventListeners } from 'node:events';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -36,14 +36,14 @@ const fails =
     throw new RpcError(kind, text);
   };
 
-/** Servers that behave as told; what is asked of which is noted. */
+/** Creates a router with fake servers that have the given behaviours, and records all calls. */
 function world(behaviours: Readonly<Record<string, Behaviour>>, options: Partial<RouterOptions> = {}) {
   const clock = new VirtualClock();
   const behaviour = new Map(Object.entries(behaviours));
   const calls: string[] = [];
   const requests: unknown[] = [];
   const counts = new Map<string, number>();
-  /** How to end the calls that run to a server. */
+  /** The functions that fail the calls in flight to each server. */
   const cut = new Map<string, Set<() => void>>();
   const metrics: Metrics = {
     count: (name) => void counts.set(name.join('.'), (counts.get(name.join('.')) ?? 0) + 1),
@@ -92,7 +92,7 @@ function world(behaviours: Readonly<Record<string, Behaviour>>, options: Partial
   return { clock, router, behaviour, calls, requests, counts, forgotten, names };
 }
 
-/** As the real client does: aborting ends the call at once. */
+/** Rejects as soon as the signal is aborted, as the real RPC client does. */
 function watched(promise: Promise<unknown>, signal: AbortSignal | undefined) {
   let stop = (): void => undefined;
   const aborted = new Promise<never>((_, reject) => {
@@ -103,7 +103,7 @@ function watched(promise: Promise<unknown>, signal: AbortSignal | undefined) {
   return { promise: Promise.race([promise, aborted]), stop };
 }
 
-/** Runs virtual time until a call has ended; its value, or its error's text. */
+/** Advances virtual time until a call settles. Returns its value or error message. */
 async function ended(clock: VirtualClock, call: Promise<unknown>): Promise<{ value: unknown; afterMs: number }> {
   const startMs = clock.monotonicMs();
   const outcomes: unknown[] = [];
@@ -119,14 +119,14 @@ async function ended(clock: VirtualClock, call: Promise<unknown>): Promise<{ val
 const read = { ...local, Key: 'k' };
 const write = { ...local, Op: 'set', DirEnt: { Key: 'k' } } as const;
 
-describe('which server is called', () => {
-  test('the first of the list, as long as it answers', async () => {
+describe('server selection', () => {
+  test('the first server is used as long as it responds', async () => {
     const { clock, router, calls } = world({ s1: answers, s2: answers });
     for (let i = 0; i < 3; i++) await ended(clock, router.caller.call('KVS.Get', read));
     expect(calls).toEqual(['s1 KVS.Get', 's1 KVS.Get', 's1 KVS.Get']);
   });
 
-  test('none of other datacenters, and none without servers', async () => {
+  test('servers of other datacenters are ignored, and a call fails if there is no server', async () => {
     const { clock, router } = world({});
     router.addServer(server('s9', { datacenter: 'dc2' }));
     const call = router.caller.call('KVS.Get', read);
@@ -134,7 +134,7 @@ describe('which server is called', () => {
     expect(router.stats()).toEqual({ server: 'false', known_servers: '0' });
   });
 
-  test('one that fails goes to the end, however many calls fail with it', async () => {
+  test('a failed server moves to the end of the list once, however many calls fail', async () => {
     const { clock, router, names, behaviour } = world({ s1: fails('lost'), s2: answers, s3: answers });
     await Promise.all([1, 2, 3].map(() => ended(clock, router.caller.call('KVS.Get', read))));
     expect(names()).toEqual(['s2', 's3', 's1']);
@@ -143,7 +143,7 @@ describe('which server is called', () => {
     expect(names()[0]).toBe('s2');
   });
 
-  test('one that comes anew is told of, once; one that has moved is called where it is', async () => {
+  test('a new server is announced once, and an address change replaces its connection', async () => {
     let ups = 0;
     const { router, forgotten } = world({ s1: answers }, { onServerUp: () => ups++ });
     expect(ups).toBe(1);
@@ -153,7 +153,7 @@ describe('which server is called', () => {
     expect([ups, router.servers[0]!.address, forgotten]).toEqual([2, '10.0.0.99', ['s1']]);
   });
 
-  test('one that is removed loses its calls, and they go elsewhere', async () => {
+  test('calls to a removed server are retried on another server', async () => {
     const { clock, router, calls } = world({ s1: silent, s2: answers });
     const call = router.caller.call('KVS.Get', read);
     await clock.advance(0);
@@ -163,7 +163,7 @@ describe('which server is called', () => {
   });
 });
 
-test('what a server of ours says of its own call is passed on in its words', async () => {
+test('a Portolan server’s error about a forwarded call is passed on without a prefix', async () => {
   const says = (behind?: 'lost') => () => Promise.reject(new RpcError('server', 'main did not answer', { behind }));
   for (const [behaviour, message] of [
     [says('lost'), 'main did not answer'],
@@ -174,7 +174,7 @@ test('what a server of ours says of its own call is passed on in its words', asy
   }
 });
 
-describe('what is tried again', () => {
+describe('retries', () => {
   const refused = 'dial tcp 10.0.0.1:8300: connect: connection refused';
   test.each([
     { what: 'a read', method: 'KVS.Get', request: read, failure: fails('lost'), tries: 2 },
@@ -185,7 +185,7 @@ describe('what is tried again', () => {
     { what: 'a write', method: 'KVS.Apply', request: write, failure: fails('lost'), tries: 1 },
     { what: 'a write', method: 'KVS.Apply', request: write, failure: fails('server', 'leadership lost'), tries: 1 },
     {
-      what: 'a write that could not be passed on',
+      what: 'a write that the server could not forward',
       method: 'KVS.Apply',
       request: write,
       failure: fails('server', `rpc error getting client: failed to get conn: ${refused}`),
@@ -201,40 +201,40 @@ describe('what is tried again', () => {
         ['timeout', 'KVS.Get', read, 1],
       ] as const
     ).map(([behind, method, request, tries]) => ({
-      what: `${method}, in whose place the server tells of another call that ended by "${behind}"`,
+      what: `${method}, after the server’s forwarded call failed with "${behind}"`,
       method,
       request,
       failure: () => Promise.reject(new RpcError('server', 'in words of today', { behind })),
       tries,
     })),
     {
-      what: 'a read that was lost behind the server',
+      what: 'a read whose connection was lost after the server forwarded it',
       method: 'KVS.Get',
       request: read,
       failure: fails('server', 'rpc error making call: EOF'),
       tries: 2,
     },
     {
-      what: 'a write that was lost behind the server',
+      what: 'a write whose connection was lost after the server forwarded it',
       method: 'KVS.Apply',
       request: write,
       failure: fails('server', 'rpc error making call: EOF'),
       tries: 1,
     },
-  ] as const)('$what: $tries tries', async ({ method, request, failure, tries }) => {
+  ] as const)('$what: $tries attempts', async ({ method, request, failure, tries }) => {
     const { clock, router, calls } = world({ s1: failure, s2: answers });
     await ended(clock, router.caller.call(method, request));
     expect(calls.filter((call) => call.includes('KVS'))).toHaveLength(tries);
   });
 
-  test('while there is no leader every call is, for as long as is allowed, with pauses', async () => {
+  test('calls are retried with delays for the hold time while there is no leader', async () => {
     const leaderless = fails('server', 'No cluster leader');
     const { clock, router, calls, counts } = world({ s1: leaderless, s2: leaderless });
     const { value, afterMs } = await ended(clock, router.caller.call('KVS.Apply', write));
     expect(value).toBe('CallError: rpc error making call: No cluster leader');
     expect(afterMs).toBeGreaterThanOrEqual(holdMs);
     expect(afterMs).toBeLessThan(holdMs + 1_000);
-    // 0 to 437 ms apart.
+    // The attempts are 0 to 437 ms apart.
     expect(calls.length).toBeGreaterThan(16);
     expect(counts.get('client.rpc.failed')).toBe(calls.length);
     expect(counts.get('client.rpc')).toBe(calls.length);
@@ -243,16 +243,16 @@ describe('what is tried again', () => {
   const busy = 'rate limit exceeded, try again later or against a different server';
   const busyLeader = 'rate limit exceeded for operation that can only be performed by the leader, try again later';
 
-  test('what a newer server refuses for its limit of requests, at another', async () => {
+  test('a call that a newer server rate-limits is retried on another server', async () => {
     const { clock, router, calls, names } = world({ s1: fails('server', busy), s2: answers });
     const { value, afterMs } = await ended(clock, router.caller.call('KVS.Apply', write));
     expect([value, afterMs, calls, names()[0]]).toEqual(['answer', 0, ['s1 KVS.Apply', 's2 KVS.Apply'], 's2']);
   });
 
   test.each([
-    ['all of them refuse so', busy],
-    ['the leader does', busyLeader],
-  ])('when %s, more and more rarely', async (_, text) => {
+    ['all servers rate-limit a call', busy],
+    ['the leader rate-limits a call', busyLeader],
+  ])('when %s, it is retried with backoff', async (_, text) => {
     const refuses = fails('server', text);
     const { clock, router, calls, behaviour } = world({ s1: refuses, s2: refuses });
     const refused = await ended(clock, router.caller.call('KVS.Apply', write));
@@ -263,7 +263,7 @@ describe('what is tried again', () => {
     expect((await ended(clock, router.caller.call('KVS.Apply', write))).value).toBe('answer');
   });
 
-  test('when a leader comes the call succeeds', async () => {
+  test('a held call succeeds when a leader is elected', async () => {
     const { clock, router, behaviour } = world({ s1: fails('server', 'No cluster leader') });
     clock.after(3_000, () => behaviour.set('s1', answers));
     const { value, afterMs } = await ended(clock, router.caller.call('KVS.Apply', write));
@@ -271,7 +271,7 @@ describe('what is tried again', () => {
     expect(afterMs).toBeLessThan(3_600);
   });
 
-  test('when no server can be reached the call ends after one try of each', async () => {
+  test('a call fails after one attempt per server if none is reachable', async () => {
     const down = fails('connect', refused);
     const { clock, router, calls } = world({ s1: down, s2: down, s3: down });
     const { value, afterMs } = await ended(clock, router.caller.call('KVS.Get', read));
@@ -279,7 +279,7 @@ describe('what is tried again', () => {
     expect([afterMs, calls.length]).toEqual([0, 3]);
   });
 
-  test('a query that waits waits elsewhere for the rest of its time', async () => {
+  test('a blocking query continues on another server with its remaining wait time', async () => {
     const { clock, router, requests, behaviour } = world({ s1: silent, s2: silent });
     const call = router.caller.call('KVS.Get', { ...read, MinQueryIndex: 7, MaxQueryTime: 60e9 });
     await clock.advance(40_000);
@@ -290,21 +290,21 @@ describe('what is tried again', () => {
   });
 });
 
-describe('a silent server', () => {
-  test('is asked whether it is there, and left when it is not', async () => {
+describe('an unresponsive server', () => {
+  test('is pinged, and replaced if the ping fails', async () => {
     const { clock, router, calls, names, forgotten } = world({ s1: silent, s2: answers });
     const reads = [1, 2, 3].map(() => router.caller.call('KVS.Get', read));
     const writing = router.caller.call('KVS.Apply', write);
     const { value, afterMs } = await ended(clock, Promise.all(reads));
     expect(value).toEqual(['answer', 'answer', 'answer']);
     expect(afterMs).toBeLessThanOrEqual(10_100);
-    // Nobody knows whether it was written.
+    // The write is not retried, because its outcome is unknown.
     expect((await ended(clock, writing)).value).toContain('session shutdown');
     expect([names()[0], forgotten]).toEqual(['s2', ['s1']]);
     expect(calls.filter((call) => call === 's1 Status.Ping')).toHaveLength(1);
   });
 
-  test('is waited for when it is there, and by queries that wait in any case', async () => {
+  test('is kept if the ping succeeds, and is never pinged for a blocking query', async () => {
     const slow: Behaviour = (method, request, signal) =>
       method === 'Status.Ping' ? Promise.resolve(null) : silent(method, request, signal);
     const { clock, router, calls, names } = world({ s1: slow, s2: answers });
@@ -319,8 +319,8 @@ describe('a silent server', () => {
   });
 });
 
-describe('a call that is given up', () => {
-  test('ends with the reason, whether it is under way or pauses', async () => {
+describe('a cancelled call', () => {
+  test('rejects with the abort reason, both in flight and between retries', async () => {
     for (const behaviour of [silent, fails('server', 'No cluster leader')]) {
       const { clock, router, counts } = world({ s1: behaviour });
       const abort = new AbortController();
@@ -335,7 +335,7 @@ describe('a call that is given up', () => {
     }
   });
 
-  test('by the end of the agent fails, and so do later ones', async () => {
+  test('fails when the agent stops, and so do later calls', async () => {
     const { clock, router } = world({ s1: fails('server', 'No cluster leader') });
     const call = router.caller.call('KVS.Get', read);
     await clock.advance(10);
@@ -345,8 +345,8 @@ describe('a call that is given up', () => {
   });
 });
 
-describe('from time to time', () => {
-  test('another server is turned to, if it answers', async () => {
+describe('periodic rebalancing', () => {
+  test('switches to another server that responds', async () => {
     const { clock, router, calls, names } = world({ s1: answers, s2: fails('connect'), s3: answers });
     router.start();
     await clock.advance(119_000);
@@ -361,7 +361,7 @@ describe('from time to time', () => {
     router.stop();
   });
 
-  test('nothing changes when none answers', async () => {
+  test('changes nothing if no server responds', async () => {
     const { clock, router, names } = world({ s1: fails('connect'), s2: fails('connect') });
     router.start();
     await clock.advance(1_000_000);
@@ -374,7 +374,7 @@ describe('from time to time', () => {
     { members: 10_000, servers: 3, minMs: 120_000, maxMs: 180_000 },
     { members: 100_000, servers: 1, minMs: 1_562_500, maxMs: 1_562_500 },
     { members: 100_000, servers: 5, minMs: 312_500, maxMs: 312_500 },
-  ])('$members members and $servers servers', ({ members, servers, minMs, maxMs }) => {
+  ])('scales its interval for $members members and $servers servers', ({ members, servers, minMs, maxMs }) => {
     const random = new SeededRandom(5);
     for (let i = 0; i < 20; i++) {
       const delayMs = rebalanceDelayMs(members, servers, random);
@@ -384,7 +384,7 @@ describe('from time to time', () => {
   });
 });
 
-test('whatever comes, goes and fails, the list holds those that came last, each once', () => {
+test('the list contains each current server once after any sequence of operations', () => {
   const step = fc.record({
     act: fc.constantFrom('add', 'remove', 'failed', 'shuffle'),
     who: fc.integer({ max: 6, min: 1 }),
@@ -414,8 +414,8 @@ test('whatever comes, goes and fails, the list holds those that came last, each 
   );
 });
 
-describe('the limit of calls', () => {
-  test('lets a burst through, then so many a second', async () => {
+describe('the RPC rate limit', () => {
+  test('allows a burst and then the configured rate', async () => {
     const clock = new VirtualClock();
     const limit = new RateLimit(clock, () => ({ rpcRate: 10, rpcMaxBurst: 5 }));
     const taken = (): number => Array.from({ length: 20 }, () => limit.take()).filter(Boolean).length;
@@ -426,12 +426,12 @@ describe('the limit of calls', () => {
     expect(taken()).toBe(5);
   });
 
-  test.each([-1, 0, Infinity, Number.NaN])('%d is none', (rpcRate) => {
+  test.each([-1, 0, Infinity, Number.NaN])('is disabled by the rate %d', (rpcRate) => {
     const limit = new RateLimit(new VirtualClock(), () => ({ rpcRate, rpcMaxBurst: 0 }));
     expect(Array.from({ length: 100 }, () => limit.take()).every(Boolean)).toBe(true);
   });
 
-  test('refuses with the text of the peer, and counts', async () => {
+  test('rejects with Consul’s message and increments a counter', async () => {
     const { clock, router, counts } = world({ s1: answers }, { limits: () => ({ rpcRate: 1, rpcMaxBurst: 1 }) });
     expect((await ended(clock, router.caller.call('KVS.Get', read))).value).toBe('answer');
     const { value } = await ended(clock, router.caller.call('KVS.Get', read));
@@ -448,13 +448,13 @@ test.each([
   ['Txn.Apply', { Ops: [{}, null] }],
   ['ConnectCA.ConfigurationSet', { Config: null }],
   ['Internal.KeyringOperation', { Operation: 'list' }],
-] as const)('%s never reaches a server with what would end it', async (method, request) => {
+] as const)('a %s request that would crash a Consul server is rejected before it is sent', async (method, request) => {
   const { clock, router, calls } = world({ s1: answers });
   expect((await ended(clock, router.caller.call(method, { ...local, ...request }))).value).toMatch(/^CallError/);
   expect(calls).toEqual([]);
 });
 
-test('calls that change something are not reads', () => {
+test('isRead distinguishes reads from writes', () => {
   expect((['KVS.Apply', 'Catalog.Register', 'ACL.Login', 'Internal.EventFire'] as const).map(isRead)).toEqual(
     Array.from({ length: 4 }, () => false),
   );
@@ -475,6 +475,6 @@ test.each([
   [new CallError('x', { cause: new RpcError('server', 'Permission denied') }), false],
   [new CallError('x', { cause: new RpcError('aborted', 'enough') }), false],
   [new Error('No cluster leader'), false],
-])('%s is a fault of servers: %s', (error, fault) => {
+])('%s is a server-side failure: %s', (error, fault) => {
   expect(isServersFault(error)).toBe(fault);
 });

@@ -46,7 +46,7 @@ const selfId = '01000000-0000-4000-8000-000000000001';
 let clock: VirtualClock;
 let store: StateStore;
 let server: Server;
-/** What the injected Random gives: the jitter as a part of a sixteenth. */
+/** The value that the injected Random returns. It scales the maximum jitter of one sixteenth. */
 let chance = 0;
 
 async function startServer(): Promise<void> {
@@ -84,7 +84,7 @@ const put = (Key: string, Value: string): Promise<boolean> =>
   call('KVS.Apply', { ...dc, Op: 'set', DirEnt: { Key, Value: Buffer.from(Value) } });
 const nsPerMs = 1_000_000;
 
-describe('errors in the peer’s words', () => {
+describe('error messages match Consul’s', () => {
   const noPath = 'No path to datacenter';
   test.each<readonly [CallName, object, string]>([
     ['Catalog.ListNodes', { Datacenter: '' }, noPath],
@@ -96,7 +96,7 @@ describe('errors in the peer’s words', () => {
     ['Catalog.Register', { ...dc, Node: 'x', Address: 'a', ID: 'nope' }, 'Bad node ID: uuid string is wrong length'],
     ...[
       ['11111111_1111-1111-1111-111111111111', 'uuid is improperly formatted'],
-      // Counted in bytes.
+      // The length is counted in bytes.
       ['1111111é-1111-1111-1111-11111111111', 'uuid is improperly formatted'],
       ['11111111-1111-1111-1111-11111111111g', "encoding/hex: invalid byte: U+0067 'g'"],
       ['1111111\n-1111-1111-1111-111111111111', 'encoding/hex: invalid byte: U+000A'],
@@ -158,7 +158,7 @@ describe('errors in the peer’s words', () => {
   });
 });
 
-/** As the real leader writes it. */
+/** The metadata that a Consul leader writes. */
 const serverMeta = {
   non_voter: 'false',
   raft_version: '3',
@@ -168,8 +168,8 @@ const serverMeta = {
   version: '1.8.7',
 };
 
-describe('a lone server', () => {
-  test('leads, and registers itself as the real leader does', async () => {
+describe('a standalone server', () => {
+  test('is the leader and registers itself as a Consul leader does', async () => {
     expect(await call('Status.Leader', { Datacenter: '' })).toBe('127.0.0.1:8300');
     expect(await call('Status.Peers', dc)).toEqual(['127.0.0.1:8300']);
     expect(await call('Catalog.ListDatacenters', {})).toEqual(['dc1']);
@@ -186,47 +186,50 @@ describe('a lone server', () => {
     ]);
   });
 
-  test('writes itself only once', async () => {
+  test('registers itself only once', async () => {
     const { lastIndex } = store;
     await server.start();
     expect(store.lastIndex).toBe(lastIndex);
   });
 });
 
-describe('what the leader writes about a member', () => {
+describe('the leader’s catalog write for a member', () => {
   const vectors = (
     JSON.parse(readFileSync(new URL('../../fixtures/raft/leader-catalog-writes.json', import.meta.url), 'utf8')) as {
       readonly vectors: readonly { readonly index: number; readonly name: string; readonly payload: object }[];
     }
   ).vectors;
-  /** Entries of the leader itself; 13 is what an agent sends. */
+  /** The recorded log entries. Entry 13 comes from an agent, and the others come from the leader. */
   const cases = vectors.map(({ index, name, payload }) => ({
     index,
     name,
     payload: payload as never as RegisterRequest,
   }));
 
-  test.each(cases.filter(({ index }) => index !== 13))('$index $name', ({ index, payload }) => {
-    const fresh = new StateStore();
-    for (const earlier of cases.filter((entry) => entry.index < index)) {
-      fresh.apply(earlier.index, { type: 'Register', request: earlier.payload });
-    }
-    const status = 'Check' in payload ? (payload.Check?.Status === 'passing' ? 'alive' : 'failed') : 'left';
-    const server = payload.Service ? { port: payload.Service.Port, meta: payload.Service.Meta! } : undefined;
-    const command = reconcileMember(fresh, 'dc1', {
-      name: payload.Node,
-      address: payload.Address,
-      id: payload.ID ?? '',
-      status,
-      ...(server === undefined ? {} : { server }),
-    });
-    expect(command?.type).toBe(status === 'left' ? 'Deregister' : 'Register');
-    // Whether a node that is there already is written again is ours to say, see below.
-    const { SkipNodeUpdate: _, ...request } = command!.request as RegisterRequest;
-    expect(payload).toMatchObject(withoutEmpty(request) as object);
-  });
+  test.each(cases.filter(({ index }) => index !== 13))(
+    'matches Consul’s entry $index ($name)',
+    ({ index, payload }) => {
+      const fresh = new StateStore();
+      for (const earlier of cases.filter((entry) => entry.index < index)) {
+        fresh.apply(earlier.index, { type: 'Register', request: earlier.payload });
+      }
+      const status = 'Check' in payload ? (payload.Check?.Status === 'passing' ? 'alive' : 'failed') : 'left';
+      const server = payload.Service ? { port: payload.Service.Port, meta: payload.Service.Meta! } : undefined;
+      const command = reconcileMember(fresh, 'dc1', {
+        name: payload.Node,
+        address: payload.Address,
+        id: payload.ID ?? '',
+        status,
+        ...(server === undefined ? {} : { server }),
+      });
+      expect(command?.type).toBe(status === 'left' ? 'Deregister' : 'Register');
+      // `SkipNodeUpdate` intentionally differs from Consul. See the next test.
+      const { SkipNodeUpdate: _, ...request } = command!.request as RegisterRequest;
+      expect(payload).toMatchObject(withoutEmpty(request) as object);
+    },
+  );
 
-  test('does not undo what the agent tells of itself at the same time', () => {
+  test('does not overwrite a concurrent registration by the agent', () => {
     const fresh = new StateStore();
     const member = { name: 'N', address: '192.0.2.1', id: selfId, status: 'alive' } as const;
     const created = reconcileMember(fresh, 'dc1', member)!;
@@ -237,7 +240,7 @@ describe('what the leader writes about a member', () => {
     expect(fresh.nodeCheck('N', 'serfHealth')).toMatchObject({ Status: 'passing' });
   });
 
-  test('is a new address or identity, and what the agent has told stays', () => {
+  test('updates the address or ID and keeps the agent’s metadata', () => {
     for (const change of [{ address: '192.0.2.2' }, { id: '02000000-0000-4000-8000-000000000002' }]) {
       const fresh = new StateStore();
       const told = { Datacenter: 'dc1', Node: 'N', ID: selfId, Address: '192.0.2.1', NodeMeta: { rack: 'a' } };
@@ -249,7 +252,7 @@ describe('what the leader writes about a member', () => {
   });
 });
 
-/** Leaves out empty structures, which the recording spells field by field. */
+/** Removes empty objects, which the recording lists field by field. */
 function withoutEmpty(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
   return Object.fromEntries(
@@ -266,7 +269,7 @@ describe('a blocking query', () => {
     return server.blockingQueries;
   };
 
-  test('answers at once while its index is old, without a timer', async () => {
+  test('returns immediately and without a timer if its index is outdated', async () => {
     await register({ Node: 'N', Service: service({ Service: 'web' }) });
     const timers = clock.pendingTimers;
     const reply = call('Health.ServiceNodes', { ...dc, ServiceName: 'web', MinQueryIndex: 1 });
@@ -274,7 +277,7 @@ describe('a blocking query', () => {
     expect((await reply).Nodes.length).toBe(1);
   });
 
-  test('sleeps through other services and wakes for its own', async () => {
+  test('ignores changes to other services and wakes for its own', async () => {
     await register({ Node: 'N', Service: service({ Service: 'web' }) });
     const { Index } = await call('Health.ServiceNodes', { ...dc, ServiceName: 'web' });
     const timers = clock.pendingTimers;
@@ -289,10 +292,10 @@ describe('a blocking query', () => {
 
   test.each([
     ['default', 0, 0, 300_000],
-    ['given', 10_000, 0, 10_000],
+    ['explicit', 10_000, 0, 10_000],
     ['capped', 3_600_000, 0, 600_000],
-    ['with jitter', 16_000, 0.5, 16_500],
-  ])('ends after its time, %s, with the same index', async (_, wantedMs, jitter, endsMs) => {
+    ['jittered', 16_000, 0.5, 16_500],
+  ])('returns the same index after the %s wait time', async (_, wantedMs, jitter, endsMs) => {
     chance = jitter;
     const { Index } = await call('Catalog.ListNodes', dc);
     let reply: { readonly Index: number } | undefined;
@@ -305,7 +308,7 @@ describe('a blocking query', () => {
     expect(reply?.Index).toBe(Index);
   });
 
-  test('sees what is created later, and a deletion under its prefix', async () => {
+  test('wakes for a key that is created later and for a deletion under its prefix', async () => {
     const { Index, Entries } = await call('KVS.Get', { ...dc, Key: 'a/b' });
     expect([Index, Entries]).toEqual([1, null]);
     const created = call('KVS.Get', { ...dc, Key: 'a/b', MinQueryIndex: Index });
@@ -318,7 +321,7 @@ describe('a blocking query', () => {
     expect((await list).Entries?.map((entry) => entry.Key)).toEqual(['a/b']);
   });
 
-  test('is ended by its signal and leaves nothing behind', async () => {
+  test('is aborted by its signal and leaks no timer or watch', async () => {
     const timers = clock.pendingTimers;
     const watched = store.watchedKeys;
     const abort = new AbortController();
@@ -329,7 +332,7 @@ describe('a blocking query', () => {
     expect([server.blockingQueries, clock.pendingTimers, store.watchedKeys]).toEqual([0, timers, watched]);
   });
 
-  test('is ended when the server stops', async () => {
+  test('is rejected when the server stops', async () => {
     const reply = call('Catalog.ListNodes', { ...dc, MinQueryIndex: 1000 });
     server.stop();
     await expect(reply).rejects.toThrow('No cluster leader');
@@ -338,7 +341,7 @@ describe('a blocking query', () => {
   });
 });
 
-describe('narrowed answers', () => {
+describe('filtered results', () => {
   beforeEach(async () => {
     await register({ Node: 'a', NodeMeta: { r: '1' }, Service: service({ Service: 'web', Tags: ['Blue', 'x'] }) });
     await register({ Node: 'b', Address: '192.0.2.2', Service: service({ Service: 'web', Tags: ['green'], Port: 8 }) });
@@ -367,7 +370,7 @@ describe('narrowed answers', () => {
     expect(await nodesOf(request)).toEqual(expected);
   });
 
-  test('are the same list for the same state', async () => {
+  test('are the identical array while the state is unchanged', async () => {
     const request = { ...dc, ServiceName: 'web', TagFilter: true, ServiceTags: ['blue'] };
     const first = (await call('Health.ServiceNodes', request)).Nodes;
     await put('k', '1');
@@ -376,7 +379,7 @@ describe('narrowed answers', () => {
     expect((await call('Health.ServiceNodes', request)).Nodes).not.toBe(first);
   });
 
-  test('of every other list', async () => {
+  test('are supported by all other list methods', async () => {
     const meta = { ...dc, NodeMetaFilters: { r: '1' } };
     expect((await call('Catalog.ListNodes', meta)).Nodes.map((node) => node.Node)).toEqual(['a']);
     expect([...(await call('Catalog.ListServices', meta)).Services]).toEqual([['web', ['Blue', 'x']]]);
@@ -400,7 +403,7 @@ describe('narrowed answers', () => {
     expect((await call('Catalog.NodeServiceList', filtered)).NodeServices.Services).toEqual([]);
   });
 
-  test('of an unknown node are nothing, at index 1', async () => {
+  test('are null with index 1 for an unknown node', async () => {
     expect(await call('Catalog.NodeServices', { ...dc, Node: 'zz' })).toMatchObject({ Index: 1, NodeServices: null });
     expect((await call('Catalog.NodeServiceList', { ...dc, Node: 'zz' })).NodeServices).toEqual({
       Node: null,
@@ -428,7 +431,7 @@ describe('narrowed answers', () => {
   });
 });
 
-test('registering fills in ids, owner and kind of check', async () => {
+test('registration fills in IDs and each check’s node and type', async () => {
   await register({
     Node: 'N',
     Service: { Service: 'web' } as never,
@@ -452,11 +455,11 @@ test.each<readonly [KVSRequest['Op'], number, boolean]>([
   ['delete', 0, false],
   ['delete-cas', 9, true],
   ['delete-tree', 0, false],
-])('KVS.Apply %s with index %i replies %s', async (Op, ModifyIndex, reply) => {
+])('KVS.Apply %s with index %i returns %s', async (Op, ModifyIndex, reply) => {
   expect(await call('KVS.Apply', { ...dc, Op, DirEnt: { Key: 'k', Value: null, ModifyIndex } })).toBe(reply);
 });
 
-test('deletions are forgotten a quarter of an hour later', async () => {
+test('tombstones are reaped after 15 minutes', async () => {
   const { pendingTimers } = clock;
   await put('p/1', '1');
   await put('p/2', '1');
@@ -470,7 +473,7 @@ test('deletions are forgotten a quarter of an hour later', async () => {
   expect(clock.pendingTimers).toBe(pendingTimers);
 });
 
-test('calls and commands are measured', async () => {
+test('calls and commands are recorded in metrics', async () => {
   await put('k', '1');
   await call('Health.ServiceNodes', { ...dc, ServiceName: 'web', TagFilter: true, ServiceTags: ['x'] });
   await call('Catalog.ServiceNodes', { ...dc, ServiceName: 'web' });

@@ -12,7 +12,7 @@ const apply = (Entry: object) => single.call('ConfigEntry.Apply', { Op: 'upsert'
 const resolve = (more: object = {}) =>
   single.call('ConfigEntry.ResolveServiceConfig', { Name: 'web', Upstreams: null, UpstreamIDs: null, ...more });
 
-test('without entries nothing is said about a service', async () => {
+test('the resolved service configuration is empty without config entries', async () => {
   expect(await resolve({ Upstreams: ['db'] })).toMatchObject({
     ProxyConfig: null,
     UpstreamConfigs: null,
@@ -22,7 +22,7 @@ test('without entries nothing is said about a service', async () => {
   });
 });
 
-test('what is said of a service stands over what is said of all proxies', async () => {
+test('service defaults override proxy defaults', async () => {
   await apply({
     Kind: 'proxy-defaults',
     Name: 'global',
@@ -50,7 +50,7 @@ test('what is said of a service stands over what is said of all proxies', async 
   ]);
 });
 
-test('a resolved configuration is followed', async () => {
+test('a blocking query returns when the resolved configuration changes', async () => {
   await apply({ Kind: 'service-defaults', Name: 'web', Protocol: 'grpc' });
   const { Index } = await resolve();
   const next = resolve({ MinQueryIndex: Index });

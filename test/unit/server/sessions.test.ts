@@ -1,4 +1,4 @@
-// `Session.*`, the leader's timers, and locks that stay closed for a while.
+// Tests `Session.*`, the leader's session timers and lock delays.
 import { array, asyncProperty, assert, constant, constantFrom, integer, oneof, record } from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { CallError, type SessionRequest } from '../../../src/model/index.ts';
@@ -22,8 +22,8 @@ beforeEach(async () => {
   await single.server.start();
 });
 
-describe('named calls', () => {
-  test('a session is made, found and destroyed', async () => {
+describe('session RPC methods', () => {
+  test('a session can be created, read and destroyed', async () => {
     const ID = await create({ Name: 'x', NodeChecks: ['serfHealth'] });
     const { Sessions, Index, KnownLeader } = await single.call('Session.Get', { SessionID: '', Session: ID });
     expect(Sessions).toMatchObject([{ ID, Name: 'x', Node: 'self', Behavior: 'release', NodeChecks: ['serfHealth'] }]);
@@ -36,7 +36,7 @@ describe('named calls', () => {
     expect(await single.call('Session.Get', { SessionID: ID })).toMatchObject({ Sessions: null, Index: Index + 1 });
   });
 
-  test('a waiting reader of a session is woken by its end', async () => {
+  test('a blocking query for a session returns when the session is destroyed', async () => {
     const ID = await create();
     const { Index } = await single.call('Session.Get', { SessionID: ID });
     const waiting = single.call('Session.Get', { SessionID: ID, MinQueryIndex: Index });
@@ -45,7 +45,7 @@ describe('named calls', () => {
     expect(await waiting).toMatchObject({ Sessions: null, Index: Index + 2 });
   });
 
-  test('renewing answers without freshness, and null for what is unknown', async () => {
+  test('a renewal leaves KnownLeader unset, and returns null for an unknown session', async () => {
     const ID = await create({ TTL: '10s' });
     expect(await single.call('Session.Renew', { SessionID: ID })).toMatchObject({
       Sessions: [{ ID }],
@@ -74,7 +74,7 @@ describe('named calls', () => {
       `Session TTL 'abc' invalid: time: invalid duration "abc"`,
     ],
     [{ Op: 'create', Session: {}, Datacenter: 'dc2' }, 'No path to datacenter'],
-  ])('%j is refused', async (request, problem) => {
+  ])('%j is rejected', async (request, problem) => {
     await expect(single.call('Session.Apply', request as never)).rejects.toThrow(new CallError(problem));
   });
 
@@ -82,7 +82,7 @@ describe('named calls', () => {
     expect(await exists(await create({ TTL }))).toBe(true);
   });
 
-  test('the shortest TTL can be configured', async () => {
+  test('the minimum TTL is configurable', async () => {
     const lenient = singleServer({ sessionTtlMinMs: 1000 });
     await lenient.server.start();
     expect(await exists(await create({ TTL: '1s' }, lenient), lenient)).toBe(true);
@@ -91,7 +91,7 @@ describe('named calls', () => {
 });
 
 describe('a session with a TTL', () => {
-  test('ends at twice its TTL after the last renewal', async () => {
+  test('expires at twice its TTL after the last renewal', async () => {
     const ID = await create({ TTL: '10s' });
     await single.clock.advance(19_999);
     await single.call('Session.Renew', { SessionID: ID });
@@ -101,7 +101,7 @@ describe('a session with a TTL', () => {
     expect(await exists(ID)).toBe(false);
   });
 
-  test('that ended otherwise leaves no timer, and neither does a stopped server', async () => {
+  test('leaves no timer after it is destroyed or the server stops', async () => {
     const before = single.clock.pendingTimers;
     const ID = await create({ TTL: '10s' });
     await create({ TTL: '20s' });
@@ -112,7 +112,7 @@ describe('a session with a TTL', () => {
     expect(single.clock.pendingTimers).toBe(0);
   });
 
-  test('gets its whole time from a new leader', async () => {
+  test('gets a full-length timer from a new leader', async () => {
     const ID = await create({ TTL: '10s' });
     await single.clock.advance(15_000);
     single.server.stop();
@@ -122,7 +122,7 @@ describe('a session with a TTL', () => {
       clock,
       log: new MemoryLog({ store, address: 'x', clock, metrics: silentMetrics }),
     });
-    // A server that does not lead yet keeps no time.
+    // A server that is not yet the leader starts no timer.
     await next.call('Session.Renew', { SessionID: ID });
     await next.server.start();
     await clock.advance(19_999);
@@ -131,7 +131,7 @@ describe('a session with a TTL', () => {
     expect(store.session(ID).result).toBe(null);
   });
 
-  test('is destroyed again and again when the log refuses, up to six times', async () => {
+  test('is destroyed with up to six attempts if the log rejects the command', async () => {
     const clock = new VirtualClock();
     const store = new StateStore();
     const inner = new MemoryLog({ store, address: 'x', clock, metrics: silentMetrics });
@@ -156,9 +156,9 @@ describe('a session with a TTL', () => {
 
 describe('the lock delay', () => {
   test.each([
-    ['is the session’s own', 15e9, 15_000],
-    ['is a minute at most', 90e9, 60_000],
-    ['may be nothing', 0, 0],
+    ['comes from the session', 15e9, 15_000],
+    ['is capped at one minute', 90e9, 60_000],
+    ['can be zero', 0, 0],
   ])('%s', async (_, LockDelay, delayMs) => {
     const first = await create({ LockDelay });
     const second = await create();
@@ -178,14 +178,14 @@ describe('the lock delay', () => {
     expect(await lock('k', second)).toBe(true);
   });
 
-  test('holds for keys that were deleted with their session', async () => {
+  test('applies to keys that were deleted with their session', async () => {
     const first = await create({ LockDelay: 5e9, Behavior: 'delete' });
     await lock('k', first);
     await destroy(first);
     expect(await lock('k', await create())).toBe(false);
   });
 
-  test('does not concern a lock that was given back', async () => {
+  test('does not apply to a released lock', async () => {
     const first = await create({ LockDelay: 15e9 });
     await lock('k', first);
     await single.call('KVS.Apply', { Op: 'unlock', DirEnt: { Key: 'k', Session: first } });
@@ -193,7 +193,7 @@ describe('the lock delay', () => {
     expect(await lock('k', await create())).toBe(true);
   });
 
-  test('follows a simple model', async () => {
+  test('matches a reference model', async () => {
     const keys = ['a', 'b'];
     const op = oneof(
       record({ op: constant('create' as const), delayS: integer({ min: 0, max: 90 }) }),

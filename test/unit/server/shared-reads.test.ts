@@ -1,4 +1,4 @@
-// Reads that many ask alike at the same time, on their way to a server.
+// Tests the coalescing of identical concurrent reads that a client agent sends to a server.
 import { expect, test } from 'vitest';
 import { SharedReads } from '../../../src/router/read-coalescer.ts';
 import type { ServersCaller } from '../../../src/rpc/server-methods.ts';
@@ -10,7 +10,7 @@ interface Asked {
   fail(error: Error): Promise<void>;
 }
 
-/** Calls as they reach the server. */
+/** Creates a SharedReads and records the calls that reach the server. */
 function world(): { readonly asked: Asked[]; readonly read: (key?: string, signal?: AbortSignal) => Promise<unknown> } {
   const asked: Asked[] = [];
   const caller = {
@@ -33,7 +33,7 @@ function world(): { readonly asked: Asked[]; readonly read: (key?: string, signa
   return { asked, read: (Key = 'a', signal) => shared.call('KVS.Get', { Datacenter: 'dc1', Key }, signal) };
 }
 
-test('two alike go at once; who comes then shares the next, which begins after all of them have asked', async () => {
+test('two identical reads are sent immediately, and later ones share a request that starts after they arrive', async () => {
   const { asked, read } = world();
   const first = read();
   const second = read();
@@ -45,14 +45,14 @@ test('two alike go at once; who comes then shares the next, which begins after a
   const late = read();
   await asked[2]!.answer('new');
   expect(await Promise.all(others)).toEqual(['new', 'new', 'new']);
-  // That one was already under way when this was asked.
+  // The late read needs its own request, because the shared one was already in flight.
   expect(asked.length).toBe(4);
   await asked[3]!.answer('newest');
   await asked[1]!.answer('old');
   expect([await late, await second]).toEqual(['newest', 'old']);
 });
 
-test('other questions, queries that wait and writes go their own way', () => {
+test('different reads, blocking queries and writes are not coalesced', () => {
   const { asked, read } = world();
   for (const key of ['a', 'a', 'b', 'b']) void read(key);
   expect(asked.length).toBe(4);
@@ -70,7 +70,7 @@ test('other questions, queries that wait and writes go their own way', () => {
   expect(calls.length).toBe(6);
 });
 
-test('all who share a read hear how it failed, and the next one begins anew', async () => {
+test('all callers of a shared read receive its error, and the next read sends a new request', async () => {
   const { asked, read } = world();
   const all = [read(), read(), read(), read()].map((one) => one.catch((error: Error) => error.message));
   await asked[0]!.answer('one');
@@ -81,7 +81,7 @@ test('all who share a read hear how it failed, and the next one begins anew', as
   expect(asked.length).toBe(4);
 });
 
-test('who goes away leaves the others; the last one takes the read with him', async () => {
+test('a shared read continues if one caller aborts, and is aborted with its last caller', async () => {
   const { asked, read } = world();
   const [one, other, alone] = [new AbortController(), new AbortController(), new AbortController()];
   for (let count = 0; count < 2; count++) void read();
@@ -99,7 +99,7 @@ test('who goes away leaves the others; the last one takes the read with him', as
   expect(asked[3]!.signal?.aborted).toBe(true);
 });
 
-test('nobody is asked for those who have all left', async () => {
+test('no request is sent if all waiting callers have aborted', async () => {
   const { asked, read } = world();
   for (let count = 0; count < 2; count++) void read();
   const abort = new AbortController();

@@ -1,4 +1,4 @@
-// A server alone, in memory, on a virtual clock; `call` makes named calls in the datacenter it serves.
+// Creates a standalone in-memory server with a virtual clock. `call` makes RPC calls in its datacenter.
 import type { Logger, Metrics } from '../../../src/interfaces/index.ts';
 import type { CallName, CallReply, CallRequest } from '../../../src/model/index.ts';
 import { createServer, MemoryLog, type Server, type ServerOptions } from '../../../src/server/index.ts';

@@ -1,4 +1,4 @@
-/** Reads of many rows let others have their turn, and are of one moment all the same. */
+/** Large reads must run in time slices and still return a consistent view. */
 import { describe, expect, test } from 'vitest';
 import type { CallName } from '../../../src/model/index.ts';
 import { BusyClock } from '../../helpers/busy-clock.ts';
@@ -9,7 +9,7 @@ const many = 2000;
 const master = '5b7c6a4e-6a7b-4b0e-9f59-0d3b4f3f6d01';
 const acl = { enabled: true, defaultPolicy: 'deny', keyListPolicy: false, masterToken: master } as const;
 
-/** Nodes with an instance of `web` and a check each. */
+/** Creates a server with many nodes, each with a `web` instance and a check. */
 async function full(clock: BusyClock) {
   const single = singleServer({ clock, acl });
   await single.server.start();
@@ -44,7 +44,7 @@ const reads: readonly (readonly [CallName, object, field: string])[] = [
   ['Internal.NodeDump', {}, 'Dump'],
 ];
 
-describe('among other calls', () => {
+describe('a large read is consistent during concurrent writes', () => {
   test.each(reads)('%s %j', async (method, request, field) => {
     const clock = new BusyClock();
     const { call, put } = await full(clock);
@@ -65,7 +65,7 @@ describe('among other calls', () => {
   });
 });
 
-test('who waits for a change of many gets it, and one whose time is over is answered', async () => {
+test('a blocking query on a large result returns on a change or at its timeout', async () => {
   const clock = new BusyClock();
   const { call } = singleServer({ clock });
   const put = (at: number) =>
@@ -75,16 +75,16 @@ test('who waits for a change of many gets it, and one whose time is over is answ
   const { Index } = await call('Health.ServiceNodes', ask);
   const woken = call('Health.ServiceNodes', { ...ask, MinQueryIndex: Index });
   const patient = call('Health.ServiceNodes', { ...ask, MinQueryIndex: Index + 10 * many, MaxQueryTime: 1e9 });
-  // So much changes that the list is made anew, in turns.
+  // This many changes cause the list to be rebuilt in time slices.
   for (let at = 0; at < many / 2; at++) await call('Catalog.Deregister', { Node: `n${at}` });
   expect((await woken).Nodes.length).toBeLessThan(many);
   await clock.advance(2000);
   expect((await patient).Nodes).toHaveLength(many / 2);
 });
 
-describe('of one node, and of keys, no turn has more than a piece', () => {
+describe('large reads of one node or of keys run in bounded time slices', () => {
   const Node = 'n';
-  /** Looks at the clock for which a piece lasts. */
+  /** The number of clock reads per time slice. */
   const pieceSteps = 500;
   const rack = { rack: '1' };
 
@@ -113,11 +113,11 @@ describe('of one node, and of keys, no turn has more than a piece', () => {
   });
 });
 
-test('a list of keys is of one moment', async () => {
+test('a list of keys is consistent during concurrent writes', async () => {
   const clock = new BusyClock();
   const { call, store } = singleServer({ clock });
   const keys = new Set<string>();
-  /** How many keys there were at each index. */
+  /** The number of keys at each index. */
   const counts = new Map<number, number>();
   const write = async (Op: 'set' | 'delete', Key: string): Promise<void> => {
     await call('KVS.Apply', { Op, DirEnt: { Key, Value: null } });

@@ -20,7 +20,7 @@ beforeEach(async () => {
   letTurnsPass(single.clock);
 });
 
-/** Reading a state gives others their turn; here nobody else moves the clock. */
+/** Runs zero-delay timers for real. A restore yields between time slices, and nothing else advances the clock here. */
 function letTurnsPass(clock: VirtualClock): void {
   const after = clock.after.bind(clock);
   clock.after = (delayMs, callback) => {
@@ -47,8 +47,8 @@ const saved = async (server: Server = single.server) => collected((await server.
 const restore = (archive: Uint8Array, more: object = {}) =>
   single.server.snapshots.restore({ ...target, ...more }, once(archive));
 
-describe('a lone server', () => {
-  test('saves an archive that says what it is', async () => {
+describe('a standalone server', () => {
+  test('saves an archive with metadata', async () => {
     await put('before');
     const { meta, archive } = await single.server.snapshots.save(target);
     expect(meta).toEqual({ Index: single.store.lastIndex, LastContact: 0, KnownLeader: true });
@@ -57,7 +57,7 @@ describe('a lone server', () => {
     expect(content.meta.Configuration.Servers).toMatchObject([{ Address: '127.0.0.1:8300' }]);
   });
 
-  test('goes back to it, with a greater index, and takes up its duties anew', async () => {
+  test('restores an archive with a greater index and accepts writes afterwards', async () => {
     await put('before');
     const archive = await saved();
     await put('after');
@@ -72,7 +72,7 @@ describe('a lone server', () => {
     expect(await get()).toBe('again');
   });
 
-  test('gives the nodes in it a minute to come back into the pool', async () => {
+  test('gives restored nodes a minute to rejoin the gossip pool', async () => {
     const Node = 'n';
     const member = { name: Node, address: '192.0.2.1', id: '', status: 'alive' } as const;
     single.store.apply(single.store.lastIndex + 1, reconcileMember(single.store, 'dc1', member)!);
@@ -83,7 +83,7 @@ describe('a lone server', () => {
     expect(single.store.node(Node)).toBeUndefined();
   });
 
-  test('wakes who waits for a change', async () => {
+  test('wakes blocking queries on a restore', async () => {
     await put('before');
     const archive = await saved();
     await put('after');
@@ -95,29 +95,29 @@ describe('a lone server', () => {
   });
 
   test.each([
-    ['what is not compressed', () => Buffer.from('{}'), 'failed to decompress snapshot: gzip: invalid header'],
-    ['nothing', () => Buffer.alloc(0), 'failed to decompress snapshot: EOF'],
-    ['something else', () => gzipSync('hello'), /^failed to read snapshot file: /],
-    ['half an archive', (archive: Buffer) => archive.subarray(0, archive.length / 2), /unexpected EOF$/],
-    ['a damaged one', flipped, /^failed to read snapshot file: hash check failed for "state.bin"$/],
-  ])('refuses %s, and stays as it is', async (_, damage, message) => {
+    ['uncompressed data', () => Buffer.from('{}'), 'failed to decompress snapshot: gzip: invalid header'],
+    ['empty input', () => Buffer.alloc(0), 'failed to decompress snapshot: EOF'],
+    ['gzip data that is not an archive', () => gzipSync('hello'), /^failed to read snapshot file: /],
+    ['a truncated archive', (archive: Buffer) => archive.subarray(0, archive.length / 2), /unexpected EOF$/],
+    ['a corrupt archive', flipped, /^failed to read snapshot file: hash check failed for "state.bin"$/],
+  ])('rejects %s and keeps its state', async (_, damage, message) => {
     await put('now');
     await expect(restore(damage(await saved()))).rejects.toThrow(message);
     expect(await get()).toBe('now');
   });
 
-  test('restores nothing that may be stale', async () => {
+  test('rejects a restore with the stale option', async () => {
     await expect(restore(await saved(), { stale: true })).rejects.toThrow('stale not allowed for restore');
   });
 
-  test('knows no other datacenter', async () => {
+  test('rejects a request for another datacenter', async () => {
     await expect(single.server.snapshots.save({ ...target, datacenter: 'dc2' })).rejects.toThrow(
       'No path to datacenter',
     );
   });
 });
 
-/** Another value in the state, which is compressed again. */
+/** Changes a value in the archive's state and compresses the archive again. */
 function flipped(archive: Buffer): Buffer {
   const tar = gunzipSync(archive);
   const at = tar.indexOf('now');
@@ -126,7 +126,7 @@ function flipped(archive: Buffer): Buffer {
   return gzipSync(tar);
 }
 
-test('takes rights over everything', async () => {
+test('snapshots require a management token', async () => {
   const masterToken = '11111111-2222-4333-8444-555555555555';
   single = singleServer({ acl: { enabled: true, defaultPolicy: 'allow', keyListPolicy: false, masterToken } });
   await single.server.start();
@@ -137,8 +137,8 @@ test('takes rights over everything', async () => {
   await snapshots.save({ ...target, token: masterToken });
 });
 
-describe('over port 8300', () => {
-  /** A server that follows `single`. */
+describe('over the RPC port', () => {
+  /** Creates a follower whose leader is `single`. */
   function follower(): Single {
     const log = {
       isLeader: false,
@@ -154,7 +154,7 @@ describe('over port 8300', () => {
       cluster: {
         members: () => [],
         callServer: () => Promise.reject(new CallError('not here')),
-        // oxlint-disable-next-line require-await -- as a dialer has it
+        // oxlint-disable-next-line require-await -- the interface requires a promise
         dialSnapshot: async () => {
           const { a, b, settle } = streamPair();
           const carry = (): void => {
@@ -171,14 +171,14 @@ describe('over port 8300', () => {
     });
   }
 
-  test('a follower saves what the leader has', async () => {
+  test('a follower saves the leader’s snapshot', async () => {
     await put('v');
     const { meta, archive } = await follower().server.snapshots.save(target);
     expect(meta).toEqual({ Index: single.store.lastIndex, LastContact: 0, KnownLeader: true });
     expect((await readArchive(once(gunzipSync(await collected(archive))))).meta.Index).toBe(meta.Index);
   });
 
-  test('a follower restores where the leader is', async () => {
+  test('a follower forwards a restore to the leader', async () => {
     await put('before');
     const archive = await saved();
     await put('after');
@@ -186,13 +186,13 @@ describe('over port 8300', () => {
     expect(await get()).toBe('before');
   });
 
-  test('the failure of the leader is that of the follower', async () => {
+  test('a follower passes on the leader’s error', async () => {
     await expect(follower().server.snapshots.restore(target, once(Buffer.from('{}')))).rejects.toThrow(
       /gzip: invalid header$/,
     );
   });
 
-  test('an operation that there is not is refused', async () => {
+  test('an unknown operation is rejected', async () => {
     const request = { Datacenter: 'dc1', Token: '', AllowStale: false, Op: 7 };
     const context = { remote: { address: '127.0.0.1', port: 1 }, signal: never };
     await expect(single.server.rpc.snapshotHandler(request, once(Buffer.alloc(0)), context)).rejects.toThrow(

@@ -26,7 +26,7 @@ async function started(acl: Partial<typeof aclOn> = {}): Promise<Single> {
   return single;
 }
 
-/** A token that a policy with these rules gives its rights. */
+/** Creates a token with a policy that has these rules. */
 async function tokenFor({ call }: Single, rules: string, wanted: Partial<ACLToken> = {}): Promise<ACLToken> {
   const policy = await call('ACL.PolicySet', {
     Token: master,
@@ -61,8 +61,8 @@ async function register({ call }: Single, node: string, service: string): Promis
   });
 }
 
-describe('calls and rights', () => {
-  test('while ACLs are off every caller gets the store’s own lists, whatever the token', async () => {
+describe('ACL enforcement', () => {
+  test('with ACLs disabled, any token receives the store’s unfiltered arrays', async () => {
     const single = singleServer();
     await single.server.start();
     const open = await single.call('Catalog.ListNodes', {});
@@ -70,7 +70,7 @@ describe('calls and rights', () => {
     await expect(single.call('ACL.PolicyList', {})).rejects.toThrow('ACL support disabled');
   });
 
-  test('who may see everything gets the store’s own list, who may not the same narrowed list again', async () => {
+  test('a token with full access receives the store’s array, and a restricted token receives a cached filtered array', async () => {
     const single = await started();
     await register(single, 'a', 'web');
     await register(single, 'b', 'web');
@@ -84,20 +84,20 @@ describe('calls and rights', () => {
     expect(await read('')).toEqual([]);
   });
 
-  test('an unknown token is refused also where lists would only be narrowed; open calls do not look at it', async () => {
+  test('filtered methods reject an unknown token, and public methods ignore it', async () => {
     const single = await started();
     await expect(single.call('Catalog.ListNodes', { Token: 'nobody' })).rejects.toThrow('ACL not found');
     await expect(single.call('Status.Leader', { Token: 'nobody' })).resolves.toBe('127.0.0.1:8300');
     await expect(single.call('Catalog.ListNodes', { Token: 'manage' })).rejects.toThrow('Cannot resolve root ACL');
   });
 
-  test('a session that is not there can be destroyed by anybody', async () => {
+  test('destroying a nonexistent session needs no permission', async () => {
     const single = await started();
     const Session = { ID: '11111111-1111-4111-8111-111111111111' };
     await expect(single.call('Session.Apply', { Op: 'destroy', Session })).resolves.toBeDefined();
   });
 
-  test('the old calls do not change new tokens', async () => {
+  test('the legacy API cannot modify a non-legacy token', async () => {
     const single = await started();
     const ACL = { ID: master, Name: '', Type: 'client', Rules: '', CreateIndex: 0, ModifyIndex: 0 };
     await expect(single.call('ACL.Apply', { Token: master, Op: 'set', ACL })).rejects.toThrow(
@@ -105,7 +105,7 @@ describe('calls and rights', () => {
     );
   });
 
-  test('a binding rule may select by what no identity has yet, and names are bound in lower case', async () => {
+  test('a binding rule may select unmapped claims, and bind names are lower-cased', async () => {
     const single = await started();
     const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
     const pem = publicKey.export({ type: 'spki', format: 'pem' }).toString();
@@ -141,7 +141,7 @@ describe('calls and rights', () => {
     await expect(login('A B')).rejects.toThrow('computed "service" bind name for bind target is invalid: "a b"');
   });
 
-  test('a query that waited is answered with the rights of the time of its answer', async () => {
+  test('a blocking query checks permissions again before it responds', async () => {
     const single = await started();
     const { SecretID, AccessorID } = await tokenFor(single, 'key_prefix "" { policy = "write" }');
     const put = (): Promise<boolean> =>
@@ -157,7 +157,7 @@ describe('calls and rights', () => {
     await expect(waiting).rejects.toThrow('ACL not found');
   });
 
-  test('changing a policy changes what its tokens may, at once', async () => {
+  test('a policy change immediately affects its tokens', async () => {
     const single = await started();
     const token = await tokenFor(single, 'key "a" { policy = "read" }');
     const write = (): Promise<boolean> =>
@@ -171,7 +171,7 @@ describe('calls and rights', () => {
     await expect(write()).resolves.toBe(false);
   });
 
-  test('a token is worth nothing from the moment it expires, and is deleted soon after', async () => {
+  test('an expired token is rejected immediately and deleted soon afterwards', async () => {
     const single = await started();
     const token = await tokenFor(single, 'acl = "read"', { ExpirationTTL: 120e9 });
     const list = (Token: string): Promise<unknown> => single.call('ACL.PolicyList', { Token });
@@ -187,7 +187,7 @@ describe('calls and rights', () => {
     ['', false],
     ['key_prefix "a/" { policy = "write" }', true],
     ['key_prefix "a/" { policy = "write" } key "a/x" { policy = "read" }', false],
-  ])('deleting a tree with %j: %s', async (rules, expected) => {
+  ])('a recursive delete with the rules %j is allowed: %s', async (rules, expected) => {
     const single = await started();
     const { SecretID } = await tokenFor(single, rules);
     const deletion = single.call('KVS.Apply', { Token: SecretID, Op: 'delete-tree', DirEnt: { Key: 'a/' } });
@@ -195,7 +195,7 @@ describe('calls and rights', () => {
     else await expect(deletion).rejects.toThrow('Permission denied');
   });
 
-  test('keys are cut after they were narrowed', async () => {
+  test('keys are truncated at the separator after ACL filtering', async () => {
     const single = await started();
     for (const Key of ['a/one', 'b/two', 'c']) {
       await single.call('KVS.Apply', { Token: master, Op: 'set', DirEnt: { Key } });
@@ -205,7 +205,7 @@ describe('calls and rights', () => {
     expect(Keys).toEqual(['a/']);
   });
 
-  test('listing takes its own right where that is configured', async () => {
+  test('listing keys requires key:list if the key list policy is enabled', async () => {
     const single = await started({ keyListPolicy: true });
     const reader = await tokenFor(single, 'key_prefix "a" { policy = "read" }');
     const lister = await tokenFor(single, 'key_prefix "a" { policy = "list" }');
@@ -213,7 +213,7 @@ describe('calls and rights', () => {
     await expect(single.call('KVS.List', { Token: lister.SecretID, Key: 'a' })).resolves.toBeDefined();
   });
 
-  test('a service may be registered again on its node without rights over the node, elsewhere not', async () => {
+  test('service:write allows updating a service on its node, but not creating or deleting a node', async () => {
     const single = await started();
     await register(single, 'a', 'web');
     const { SecretID } = await tokenFor(single, 'service "web" { policy = "write" }');
@@ -234,7 +234,7 @@ describe('calls and rights', () => {
     ).resolves.toBeNull();
   });
 
-  test('bootstrapping works once, and not after a master token was configured', async () => {
+  test('the ACL bootstrap works once, and not at all if a master token is configured', async () => {
     const single = await started({ masterToken: '' });
     const token = await single.call('ACL.BootstrapTokens', {});
     await expect(single.call('ACL.TokenList', listAll(token.SecretID))).resolves.toMatchObject({
@@ -244,7 +244,7 @@ describe('calls and rights', () => {
     await expect((await started()).call('ACL.BootstrapTokens', {})).rejects.toThrow('no longer allowed');
   });
 
-  test('who can write into the data directory may bootstrap once more', async () => {
+  test('a reset file in the data directory allows one more bootstrap', async () => {
     const files = new MemoryFiles();
     const single = singleServer({ acl: { ...aclOn, masterToken: '' }, files });
     await single.server.start();
@@ -263,7 +263,7 @@ describe('calls and rights', () => {
     await expect(again()).rejects.toThrow('no longer allowed');
   });
 
-  test('who may only read ACLs does not see secrets', async () => {
+  test('acl:read does not reveal token secrets', async () => {
     const single = await started();
     const { SecretID } = await tokenFor(single, 'acl = "read"');
     const victim = await tokenFor(single, 'operator = "write"');
@@ -278,7 +278,7 @@ describe('calls and rights', () => {
     );
   });
 
-  test('a token of the old system has the rights its rules give, and an accessor', async () => {
+  test('a legacy token has the permissions of its rules and receives an accessor ID', async () => {
     const single = await started();
     const ACL = {
       ID: '',
@@ -299,7 +299,7 @@ describe('calls and rights', () => {
     await expect(single.call('ACL.PolicyList', { Token: management })).resolves.toBeDefined();
   });
 
-  test('identities give what a service and a node need, here only', async () => {
+  test('service and node identities grant permissions only in their datacenters', async () => {
     const single = await started();
     const token = await single.call('ACL.TokenSet', {
       Token: master,
@@ -320,7 +320,7 @@ describe('calls and rights', () => {
     expect(rights.may('node:write', 'n')).toBe(false);
   });
 
-  test('templated policies of newer clients are refused, not dropped', async () => {
+  test('templated policies from newer clients are rejected instead of ignored', async () => {
     const single = await started();
     const policy = { TemplateID: '', TemplateName: 'builtin/dns', TemplateVariables: null, Datacenters: null };
     const ACLToken = { ...emptyToken, TemplatedPolicies: [policy] };
@@ -328,7 +328,7 @@ describe('calls and rights', () => {
     await expect(single.call('ACL.TokenSet', { Token: master, Create: true, ACLToken })).rejects.toThrow(refused);
   });
 
-  test('identities given twice are kept once, by name, with the datacenters of all', async () => {
+  test('duplicate identities are merged and sorted by name', async () => {
     const single = await started();
     const service = (ServiceName: string, ...Datacenters: string[]): object => ({ ServiceName, Datacenters });
     const node = (NodeName: string, Datacenter: string): object => ({ NodeName, Datacenter });
@@ -355,7 +355,7 @@ function listAll(Token: string): typeof allTokens & { readonly Token: string } {
   return { ...allTokens, Token };
 }
 
-test('the API of before policies knows the tokens that it can describe, the master token among them', async () => {
+test('the legacy API lists only tokens that have a legacy type, including the master token', async () => {
   const { call } = await started();
   const ACL = { Name: 'old', Type: 'management', Rules: '', CreateIndex: 0, ModifyIndex: 0 } as const;
   const made = await call('ACL.Apply', { Token: master, Op: 'set', ACL: { ...ACL, ID: '' } });

@@ -1,4 +1,5 @@
-// 100,000 tokens are listed, copied and written to snapshots while others wait for their turn: counted, not timed.
+// Listing, replicating and snapshotting 100,000 tokens must not block the event loop. These tests count steps instead
+// of measuring time.
 import { beforeEach, expect, test, vi } from 'vitest';
 import { decodeShape, encodeShape } from '../../../../src/codec/index.ts';
 import { type ACLToken, emptyRole, emptyToken } from '../../../../src/model/index.ts';
@@ -9,7 +10,7 @@ import { allTokens } from '../all-tokens.ts';
 import { type Single, singleServer } from '../single.ts';
 
 const count = 3000;
-/** Tokens that may be worked on before the clock is looked at. */
+/** The maximum number of tokens processed between two clock reads. */
 const tokensInTurnMax = 256;
 const master = '11111111-2222-4333-8444-555555555555';
 
@@ -27,7 +28,7 @@ beforeEach(async () => {
   single.store.apply(single.store.lastIndex + 1, { type: 'ACLTokenSet', request: { Tokens } });
 });
 
-test('whoever wants all tokens gets them as of then, and no list is made of them', () => {
+test('reading all tokens returns a point-in-time view without copying them into an array', () => {
   const { store } = single;
   const lists = vi.spyOn(OrderedMap.prototype, 'values');
   const { result } = store.acl.tokens();
@@ -48,7 +49,7 @@ test('whoever wants all tokens gets them as of then, and no list is made of them
 
 const listAll = { ...allTokens, Datacenter: 'dc1', Token: master };
 
-test('a list of tokens looks at the clock often', async () => {
+test('listing tokens checks its time budget frequently', async () => {
   const { store, clock, server } = single;
   let sinceLook = 0;
   let most = 0;
@@ -74,7 +75,7 @@ test('a list of tokens looks at the clock often', async () => {
   expect(most).toBeLessThanOrEqual(tokensInTurnMax);
 });
 
-test('what a listed token links to is looked up when it is read, not for all at once', async () => {
+test('the links of a listed token are resolved lazily', async () => {
   const { store, server } = single;
   const looked = vi.spyOn(store.acl, 'policyRecord');
   const { Tokens } = await server.caller.call('ACL.TokenList', listAll);
@@ -84,7 +85,7 @@ test('what a listed token links to is looked up when it is read, not for all at 
   expect(Tokens.at(-1)).toMatchObject({ Policies: [{ Name: 'global-management' }], Legacy: false });
 });
 
-test('a list of policies is made of those that are stored, and says no rules', async () => {
+test('a policy list reuses the stored records and omits the rules when encoded', async () => {
   const { store, server } = single;
   const reply = await server.caller.call('ACL.PolicyList', { Datacenter: 'dc1', Token: master });
   expect(reply.Policies[0]).toBe(store.acl.policies().result[0]);
@@ -94,7 +95,7 @@ test('a list of policies is made of those that are stored, and says no rules', a
   expect(policy).not.toHaveProperty('Rules');
 });
 
-test('a list of roles looks at the clock between the names that it looks up', async () => {
+test('listing roles checks its time budget between policy name lookups', async () => {
   const { store, clock, server } = single;
   const random = new SeededRandom(8);
   const policy = '00000000-0000-0000-0000-000000000001';

@@ -11,7 +11,7 @@ const node = (Node: string, ...services: string[]) =>
     Checks: services.map((ServiceName) => ({ Node, ServiceName })),
   }) as unknown as NodeInfo;
 
-test('a token sees its part of each node, and nothing is kept for each', () => {
+test('a node dump is filtered per node without caching each node’s lists', () => {
   const names = (['node', 'service'] as const).map(
     (resource) => ({ resource, match: 'exact', name: 'secret', access: 'deny' }) as const,
   );

@@ -1,5 +1,4 @@
-// The rights of tokens as a client agent learns them: what it asks servers, what it remembers, what it does when none
-// answers.
+// Tests token resolution on a client agent: its requests, its cache and its behaviour when no server responds.
 import { describe, expect, test } from 'vitest';
 import {
   decodeMsgpack,
@@ -99,8 +98,8 @@ function world(parts: Partial<RemoteAclSettings> = {}) {
 
 const down = new CallError('No known Consul servers');
 
-describe('rights', () => {
-  test('come from policies, roles and their policies, each asked for once', async () => {
+describe('permissions', () => {
+  test('come from policies, roles and role policies, each fetched once', async () => {
     const { may, calls } = world();
     expect([await may('key:read', 'a'), await may('key:write', 'a'), await may('key:write', 'b')]).toEqual([
       true,
@@ -110,13 +109,13 @@ describe('rights', () => {
     expect(calls).toEqual(['ACL.TokenRead secret', 'ACL.RoleResolve r1', 'ACL.PolicyResolve p1,p2']);
   });
 
-  test('are asked for by many at once with one question', async () => {
+  test('are fetched once for concurrent callers', async () => {
     const { may, calls } = world();
     await Promise.all(Array.from({ length: 20 }, () => may('key:read', 'a')));
     expect(calls).toHaveLength(3);
   });
 
-  test('are asked for again when their time is over, and then are the new ones', async () => {
+  test('are refreshed when the cache expires', async () => {
     const { clock, may, calls, policies } = world();
     expect(await may('key:write', 'a')).toBe(false);
     policies.set('p1', { ...emptyPolicy, ID: 'p1', ModifyIndex: 2, Rules: 'key "a" { policy = "write" }' });
@@ -127,7 +126,7 @@ describe('rights', () => {
     expect(calls).toHaveLength(6);
   });
 
-  test('of tokens that share a policy need it once', async () => {
+  test('of tokens that share a policy use the same cached policy', async () => {
     const { may, calls, tokens } = world();
     tokens.set('other', { ...emptyToken, SecretID: 'other', Policies: [link('p1')] });
     await may('key:read', 'a');
@@ -135,13 +134,13 @@ describe('rights', () => {
     expect(calls.slice(3)).toEqual(['ACL.TokenRead other']);
   });
 
-  test('of nobody are those of the anonymous token', async () => {
+  test('of an empty token are those of the anonymous token', async () => {
     const { may, calls } = world();
     expect(await may('key:read', 'a', '')).toBe(false);
     expect(calls).toEqual(['ACL.TokenRead anonymous']);
   });
 
-  test('are none where ACLs are off, here or at the servers', async () => {
+  test('are not checked if ACLs are disabled on the agent or the servers', async () => {
     expect(await world({ enabled: false }).resolver.resolveToken('secret')).toBeNull();
     const { clock, resolver, trouble, calls } = world();
     trouble.error = new CallError('rpc error making call: ACL support disabled');
@@ -155,20 +154,20 @@ describe('rights', () => {
   });
 });
 
-describe('there are no rights', () => {
-  test.each(['allow', 'deny', 'manage'])('for the old word %s', async (word) => {
+describe('resolution fails', () => {
+  test.each(['allow', 'deny', 'manage'])('for the legacy root policy name %s', async (word) => {
     const { resolver, calls } = world();
     await expect(resolver.resolveToken(word)).rejects.toThrow('Permission denied: Cannot resolve root ACL');
     expect(calls).toEqual([]);
   });
 
-  test('for a token that is unknown, and for a while nobody is asked again', async () => {
+  test('for an unknown token, and the result is cached', async () => {
     const { resolver, calls } = world();
     for (let i = 0; i < 3; i++) await expect(resolver.resolveToken('nobody')).rejects.toThrow(/^ACL not found$/);
     expect(calls).toEqual(['ACL.TokenRead nobody']);
   });
 
-  test('for a token that was deleted, as soon as that is known', async () => {
+  test('for a deleted token once a server has reported the deletion', async () => {
     const { clock, resolver, trouble } = world();
     await resolver.resolveToken('secret');
     trouble.error = new CallError('rpc error making call: ACL not found');
@@ -178,7 +177,7 @@ describe('there are no rights', () => {
     await expect(resolver.resolveToken('secret')).rejects.toThrow('ACL not found');
   });
 
-  test('for a token whose time is over', async () => {
+  test('for an expired token', async () => {
     const { clock, resolver, tokens } = world();
     const ExpirationTime = new Date(clock.wallMs() + 10_000).toISOString();
     tokens.set('short', { ...emptyToken, SecretID: 'short', ExpirationTime });
@@ -197,13 +196,13 @@ describe('there are no rights', () => {
   });
 });
 
-describe('while no server answers', () => {
+describe('while no server responds', () => {
   test.each([
     { downPolicy: 'extend-cache', known: true, unknown: false },
     { downPolicy: 'async-cache', known: true, unknown: false },
     { downPolicy: 'deny', known: false, unknown: false },
     { downPolicy: 'allow', known: true, unknown: true },
-  ] as const)('$downPolicy: a known token may $known, an unknown one $unknown', async (row) => {
+  ] as const)('$downPolicy: a cached token is allowed: $known, an uncached token is allowed: $unknown', async (row) => {
     const { clock, may, trouble, lines } = world({ downPolicy: row.downPolicy });
     await may('key:read', 'a');
     trouble.error = down;
@@ -213,13 +212,13 @@ describe('while no server answers', () => {
     expect(lines.some((line) => line.startsWith('ERROR Error resolving token'))).toBe(true);
   });
 
-  test('a token never seen gets what the default policy says', async () => {
+  test('the default policy applies to an uncached token', async () => {
     const { may, trouble } = world({ defaultPolicy: 'allow' });
     trouble.error = down;
     expect(await may('key:write', 'a')).toBe(true);
   });
 
-  test('what is known is good for another while, without asking each time', async () => {
+  test('expired cache entries are extended, so that not every call sends a request', async () => {
     const { clock, may, trouble, calls } = world();
     await may('key:read', 'a');
     trouble.error = down;
@@ -230,7 +229,7 @@ describe('while no server answers', () => {
     expect(calls).toHaveLength(asked);
   });
 
-  test('async-cache answers at once and asks behind the answer', async () => {
+  test('async-cache returns the stale entry and refreshes it in the background', async () => {
     const { clock, may, trouble, policies } = world({ downPolicy: 'async-cache' });
     expect(await may('key:write', 'a')).toBe(false);
     policies.set('p1', { ...emptyPolicy, ID: 'p1', ModifyIndex: 2, Rules: 'key "a" { policy = "write" }' });
@@ -244,7 +243,7 @@ describe('while no server answers', () => {
   });
 });
 
-test('names the accessor of a token, and none of one that cannot be asked for', async () => {
+test('accessorOf returns the accessor ID, or an empty string if the token cannot be resolved', async () => {
   const { resolver, trouble } = world();
   expect(await resolver.accessorOf('secret')).toBe('accessor');
   expect(await resolver.accessorOf('')).toBe('anon');
@@ -256,7 +255,7 @@ test('names the accessor of a token, and none of one that cannot be asked for', 
 
 describe('templated policies of newer servers', () => {
   const { reply } = callShapes['ACL.TokenRead'];
-  /** A token as such a server sends it: with a field that 1.8 has not. */
+  /** Builds a token as a newer server sends it, with a field that Consul 1.8 does not have. */
   const tokenWith = (...policies: readonly MsgpackValue[]): ACLToken => {
     const token = { ...emptyToken, AccessorID: 'accessor', SecretID: 'secret' };
     const plain = decodeMsgpack(encodeShape(reply, { ...meta, Token: token, Redacted: false }));
@@ -279,7 +278,7 @@ describe('templated policies of newer servers', () => {
     [policy(8, 'api-gateway', 'gw'), ['service:write gw', 'service:read x', 'node:read x'], ['x']],
     [policy(9, 'nomad-client'), ['agent:read x', 'node:read x', 'service:write x', 'key:read x'], []],
     [policy(9, 'nomad-client', 'n1'), ['agent:read n1', 'node:write n1', 'service:write x', 'key:read x'], []],
-  ] as const)('%j', async (templated, allowed, othersServices) => {
+  ] as const)('%j grants the template’s permissions', async (templated, allowed, othersServices) => {
     const { tokens, resolver } = world();
     tokens.set('secret', tokenWith(templated));
     const authorizer = (await resolver.resolveToken('secret'))!;
@@ -294,7 +293,7 @@ describe('templated policies of newer servers', () => {
     expect([may('key:write x'), may('operator:read')]).toEqual([false, false]);
   });
 
-  test('of roles count as well, those for other datacenters do not', async () => {
+  test('apply through roles, and are ignored if they are for other datacenters', async () => {
     const { tokens, roles, may } = world();
     const { TemplatedPolicies = [] } = tokenWith(policy(3, 'service', 'web'));
     roles.set('r1', { ...emptyRole, ID: 'r1', TemplatedPolicies });
@@ -303,9 +302,9 @@ describe('templated policies of newer servers', () => {
   });
 
   test.each([
-    ['that are not known', policy(7, 'future', 'web')],
-    ['that lack their name', policy(3, 'service')],
-  ])('%s give no rights, and the log says so once', async (_, templated) => {
+    ['with an unknown template', policy(7, 'future', 'web')],
+    ['without a required name', policy(3, 'service')],
+  ])('%s grant nothing and are logged once', async (_, templated) => {
     const { tokens, may, lines } = world();
     tokens.set('secret', tokenWith(templated));
     tokens.set('other', { ...tokenWith(templated, policy(5, 'dns')), SecretID: 'other' });

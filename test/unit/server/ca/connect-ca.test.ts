@@ -16,7 +16,7 @@ beforeEach(async () => {
 const roots = () => single.call('ConnectCA.Roots', {});
 const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 const pem = (key: KeyObject): string => key.export({ type: 'pkcs8', format: 'pem' }).toString();
-/** As a company has one. */
+/** An external root CA, such as a company's. */
 const authority = await (async () => {
   const signingKey = generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey;
   const cert = await makeCertificate({
@@ -35,7 +35,7 @@ async function sign(uri: string) {
   return single.call('ConnectCA.Sign', { CSR });
 }
 
-test('the first leader makes a root, and only one', async () => {
+test('the first leader creates exactly one root', async () => {
   const { ActiveRootID, TrustDomain, Roots, Index } = await roots();
   expect(Roots).toMatchObject([{ ID: ActiveRootID, Active: true, CreateIndex: Index, ModifyIndex: Index }]);
   const certificate = new X509Certificate(Roots[0]!.RootCert);
@@ -46,7 +46,7 @@ test('the first leader makes a root, and only one', async () => {
   expect((await roots()).Index).toBe(Index);
 });
 
-test('while Connect is off there is nothing', async () => {
+test('CA and discovery chain calls fail while Connect is disabled', async () => {
   single = singleServer();
   await single.server.start();
   const message = 'Connect must be enabled in order to use this endpoint';
@@ -56,7 +56,7 @@ test('while Connect is off there is nothing', async () => {
 });
 
 describe('signing', () => {
-  test('gives a service its certificate, each with its own number', async () => {
+  test('issues service certificates with unique serial numbers', async () => {
     const { TrustDomain, Roots } = await roots();
     const uri = `spiffe://${TrustDomain}/ns/default/dc/dc1/svc/web`;
     const first = await sign(uri);
@@ -75,13 +75,13 @@ describe('signing', () => {
     ['spiffe://TRUST/ns/default/dc/dc2/svc/web', 'from a different datacenter: dc2'],
     ['spiffe://TRUST', 'must be a service ID'],
     ['http://x', 'must be a service ID'],
-  ])('refuses %s', async (uri, message) => {
+  ])('rejects the URI %s', async (uri, message) => {
     const { TrustDomain } = await roots();
     await expect(sign(uri.replace('TRUST', TrustDomain))).rejects.toThrow(message);
   });
 
   test.each(['', '-----BEGIN CERTIFICATE REQUEST-----\nMA==\n-----END CERTIFICATE REQUEST-----\n'])(
-    'refuses %j',
+    'rejects the malformed CSR %j',
     async (CSR) => {
       await expect(single.call('ConnectCA.Sign', { CSR })).rejects.toThrow('failed to parse CSR');
     },
@@ -94,7 +94,7 @@ const set = (Provider: string, Config: Readonly<Record<string, unknown>>) =>
   });
 
 describe('configuration', () => {
-  test('is replaced as a whole; cluster and root stay', async () => {
+  test('is replaced as a whole, and keeps the cluster ID and the root', async () => {
     const before = await single.call('ConnectCA.ConfigurationGet', {});
     const { ActiveRootID } = await roots();
     await set('consul', { LeafCertTTL: '1h' });
@@ -130,19 +130,19 @@ describe('configuration', () => {
     ],
     ['consul', { PrivateKeyType: 'x' }, "private key type must be either 'ec' or 'rsa'"],
     ['consul', { PrivateKey: 'x' }, 'error configuring provider: PrivateKey must be PEM text'],
-  ])('%s with %j is refused', async (provider, config, message) => {
+  ])('the provider %s with %j is rejected', async (provider, config, message) => {
     await expect(set(provider, config)).rejects.toThrow(message);
   });
 });
 
-describe('settings of a new authority', () => {
+describe('the initial CA settings', () => {
   const begin = async (connectSettings: Readonly<Record<string, unknown>>): Promise<void> => {
     single = singleServer({ connectEnabled: true, connectSettings });
     await single.server.start();
   };
   const leafFor = async () => await sign(`spiffe://${(await roots()).TrustDomain}/ns/default/dc/dc1/svc/web`);
 
-  test('durations, and the kind of its key', async () => {
+  test('set the lifetimes and the key type', async () => {
     await begin({ LeafCertTTL: '24h', PrivateKeyType: 'rsa', PrivateKeyBits: 2048 });
     const { Config } = await single.call('ConnectCA.ConfigurationGet', {});
     expect(Config).toMatchObject({ LeafCertTTL: '24h', RotationPeriod: '2160h' });
@@ -150,14 +150,14 @@ describe('settings of a new authority', () => {
     expect(Date.parse((await leafFor()).ValidBefore) - single.clock.wallMs()).toBe(24 * 3_600_000);
   });
 
-  test('the cluster, which names the trust domain', async () => {
+  test('set the cluster ID, which determines the trust domain', async () => {
     const ClusterID = '11111111-2222-3333-4444-555555555555';
     await begin({ ClusterID });
     expect((await roots()).TrustDomain).toBe(`${ClusterID}.consul`);
     expect(() => requireUsableCaSettings({ ClusterID: 'mine' })).toThrow('cluster_id must be a UUID');
   });
 
-  test('a root of its own, whose key nobody can ask for', async () => {
+  test('can supply a root, whose key is never returned', async () => {
     const { cert, key } = authority;
     requireUsableCaSettings({ RootCert: cert, PrivateKey: key });
     await begin({ RootCert: cert, PrivateKey: key });
@@ -167,7 +167,7 @@ describe('settings of a new authority', () => {
     expect(JSON.stringify(await single.call('ConnectCA.ConfigurationGet', {}))).not.toContain('PRIVATE');
   });
 
-  test('count no more once it is there, and that is said', async () => {
+  test('are ignored with a warning once the CA exists', async () => {
     const warnings: unknown[] = [];
     const warn = (text: string, fields?: object): void => void warnings.push([text, fields]);
     const logger: Logger = { ...silent, warn, named: () => logger };
@@ -183,12 +183,12 @@ describe('settings of a new authority', () => {
     [{ RootCert: 'x' }, 'must provide a private key when providing a root cert'],
     [{ RootCert: 'x', PrivateKey: '/etc/ca.key' }, 'PrivateKey must be PEM text, not the name of a file'],
     [{ RootCert: authority.cert, PrivateKey: pem(privateKey) }, 'PrivateKey is not the key of RootCert'],
-  ])('%j is refused', (settings, message) => {
+  ])('%j is rejected', (settings, message) => {
     expect(() => requireUsableCaSettings(settings)).toThrow(message);
   });
 });
 
-describe('another root', () => {
+describe('root rotation', () => {
   const hourMs = 3_600_000;
   const webCertificate = async () => {
     const { TrustDomain } = await roots();
@@ -197,7 +197,7 @@ describe('another root', () => {
   const chainOf = (pem: string) =>
     (pem.match(/-----BEGIN[^]+?-----END CERTIFICATE-----/g) ?? []).map((part) => new X509Certificate(part));
 
-  test('takes over with a new key; who trusts only one of them trusts the certificates of both', async () => {
+  test('cross-signs the new root, so that peers with either root trust new certificates', async () => {
     const before = await roots();
     await set('consul', { PrivateKey: pem(privateKey) });
     expect(JSON.stringify(await single.call('ConnectCA.ConfigurationGet', {}))).not.toContain('PRIVATE');
@@ -218,7 +218,7 @@ describe('another root', () => {
     expect(crossed!.verify(byId(before.ActiveRootID).publicKey)).toBe(true);
   });
 
-  test('may be one that people have', async () => {
+  test('accepts an external root', async () => {
     const own = generateKeyPairSync('rsa', { modulusLength: 2048 });
     const RootCert = await makeCertificate({
       serial: 0xffff_ffff_ffff_ffff_ffffn,
@@ -239,7 +239,7 @@ describe('another root', () => {
     expect((await roots()).ActiveRootID).toBe(ActiveRootID);
   });
 
-  test('leaves the one before in the list until the last certificate under it has ended', async () => {
+  test('keeps the old root until its last certificate has expired', async () => {
     await set('consul', { PrivateKey: pem(privateKey), LeafCertTTL: '1h' });
     await single.clock.advance(hourMs);
     expect((await roots()).Roots).toHaveLength(2);
@@ -248,7 +248,7 @@ describe('another root', () => {
   });
 });
 
-test('no more certificates a second than the configuration allows; an agent makes do with the one it has', async () => {
+test('signing is rate-limited, and a throttled agent keeps its current certificate', async () => {
   const leaves = new LeafCertificates({
     caller: single.server.caller,
     cache: uncached(single.server.caller),
@@ -265,7 +265,7 @@ test('no more certificates a second than the configuration allows; an agent make
   expect((await leaves.get('web', { Datacenter: 'dc1' })).hit).toBe(false);
 });
 
-test('an agent keeps a certificate until most of its life is over', async () => {
+test('an agent caches a certificate for most of its lifetime', async () => {
   const leaves = new LeafCertificates({
     caller: single.server.caller,
     cache: uncached(single.server.caller),
@@ -283,7 +283,7 @@ test('an agent keeps a certificate until most of its life is over', async () => 
   expect(next.leaf.SerialNumber).not.toBe(first.leaf.SerialNumber);
 });
 
-test('a chain that the request customizes says so, the same way each time', async () => {
+test('a discovery chain with overrides has a stable customization hash', async () => {
   const get = (more: object) => single.call('DiscoveryChain.Get', { Name: 'web', ...more });
   expect((await get({})).Chain.CustomizationHash).toBe('');
   const custom = (await get({ OverrideProtocol: 'http' })).Chain;

@@ -10,7 +10,7 @@ import { type Datacenter, Datacenters } from '../datacenters.ts';
 
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
-/** A secondary asks for news as often. */
+/** Long enough for one blocking query of a secondary to time out. */
 const lookMs = 330_000;
 const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 const newKey = () =>
@@ -29,8 +29,8 @@ beforeEach(async () => {
 const rootsOf = async (datacenter: Datacenter) => await datacenter.call('ConnectCA.Roots', {});
 const follows = async (datacenter = branch): Promise<void> => {
   const { ActiveRootID } = await rootsOf(primary);
-  await waitUntil('the root of the primary', async () => {
-    // Rounds that fail, or come too soon after the last, wait on this clock.
+  await waitUntil('the primary’s root to be replicated', async () => {
+    // Failed and rate-limited rounds wait on the virtual clock.
     await all.clock.advance(1_000);
     return (await rootsOf(datacenter)).ActiveRootID === ActiveRootID;
   });
@@ -43,7 +43,7 @@ const leafOf = async (datacenter: Datacenter): Promise<IssuedCert> => {
   });
   return await datacenter.call('ConnectCA.Sign', { CSR });
 };
-/** Whether services of a datacenter believe the certificate at this time. */
+/** Returns whether the datacenter's services currently trust the certificate. */
 const believes = async (datacenter: Datacenter, { CertPEM }: IssuedCert): Promise<boolean> =>
   isTrusted(
     CertPEM,
@@ -55,7 +55,7 @@ const configure = (datacenter: Datacenter, Config: Readonly<Record<string, unkno
     Config: { Provider: 'consul', Config, State: null, ForceWithoutCrossSigning: false },
   });
 
-test('the root of the primary signs the authority of a secondary, and all believe the leaves of all', async () => {
+test('the primary’s root signs the secondary’s intermediate, and both datacenters trust each other’s leaves', async () => {
   await branch.server.start();
   await follows();
   const [theirs, ours] = [await rootsOf(primary), await rootsOf(branch)];
@@ -71,7 +71,7 @@ test('the root of the primary signs the authority of a secondary, and all believ
   }
 });
 
-test('without the primary there is no root yet, and the refusal says whom it waits for', async () => {
+test('while the primary is unreachable, a new secondary has no root and its error names the primary', async () => {
   all.away.add('main');
   await branch.server.start();
   expect(await rootsOf(branch)).toMatchObject({ ActiveRootID: '', Roots: [] });
@@ -81,7 +81,7 @@ test('without the primary there is no root yet, and the refusal says whom it wai
   expect(await believes(primary, await leafOf(branch))).toBe(true);
 });
 
-test('another root of the primary breaks no certificate', async () => {
+test('rotating the primary’s root invalidates no certificate', async () => {
   await branch.server.start();
   await follows();
   const before = [await leafOf(primary), await leafOf(branch)];
@@ -92,22 +92,22 @@ test('another root of the primary breaks no certificate', async () => {
   for (const leaf of [...before, ...after]) {
     for (const datacenter of [primary, branch]) expect(await believes(datacenter, leaf)).toBe(true);
   }
-  // Who has not heard of it yet believes them too.
+  // Peers that have only the old root also trust the new certificates.
   for (const { CertPEM } of after) expect(isTrusted(CertPEM, oldRoots, all.clock.wallMs())).toBe(true);
-  // A datacenter that joins after it must know the root of before, too.
+  // A datacenter that joins after the rotation must also receive the old root.
   const late = all.add('late', { connectEnabled: true, primaryDatacenter: 'main' });
   await late.server.start();
   await follows(late);
   for (const leaf of before) expect(await believes(late, leaf)).toBe(true);
-  // When no certificate of the old root is left, all forget it.
+  // All datacenters prune the old root once its certificates have expired.
   all.clock.jumpWall(7 * dayMs);
-  await waitUntil('one root', async () => {
+  await waitUntil('the old root to be pruned', async () => {
     await all.clock.advance(hourMs);
     return (await rootsOf(branch)).Roots.length === 1 && (await rootsOf(primary)).Roots.length === 1;
   });
 });
 
-test('is signed anew when half of its life is over, and a leaf never outlives it', async () => {
+test('the intermediate is renewed after half its lifetime, and a leaf never outlives it', async () => {
   await configure(primary, { IntermediateCertTTL: '100h' });
   await branch.server.start();
   await follows();
@@ -118,7 +118,7 @@ test('is signed anew when half of its life is over, and a leaf never outlives it
   expect((await rootsOf(branch)).Roots[0]!.IntermediateCerts).toEqual(first);
   expect(Date.parse(leaf.ValidBefore) - all.clock.wallMs()).toBeLessThanOrEqual(60 * hourMs);
   all.clock.jumpWall(20 * hourMs);
-  await waitUntil('another signature', async () => {
+  await waitUntil('the intermediate to be renewed', async () => {
     await all.clock.advance(lookMs);
     return (await rootsOf(branch)).Roots[0]!.IntermediateCerts?.[0] !== first?.[0];
   });
@@ -126,8 +126,8 @@ test('is signed anew when half of its life is over, and a leaf never outlives it
   expect(await believes(primary, await leafOf(branch))).toBe(true);
 });
 
-describe('the root is that of the primary alone', () => {
-  test('a secondary takes none and signs no authority', async () => {
+describe('only the primary owns the root', () => {
+  test('a secondary rejects a new root and does not sign intermediates', async () => {
     await branch.server.start();
     await follows();
     await configure(branch, { LeafCertTTL: '24h' });
@@ -139,7 +139,7 @@ describe('the root is that of the primary alone', () => {
     await expect(answer).rejects.toThrow('not the primary datacenter');
   });
 
-  test('who is made a secondary, or the primary again, goes on believing the certificates of before', async () => {
+  test('a datacenter that switches between primary and secondary still trusts its earlier certificates', async () => {
     const store = new StateStore();
     const metrics = { count() {}, gauge() {}, sample() {} };
     const log = new MemoryLog({ store, address: '192.0.2.9:8300', clock: all.clock, metrics });

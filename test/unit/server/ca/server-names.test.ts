@@ -14,12 +14,12 @@ test.each([
   '*.*.*',
   'node-1.server.dc1.consul',
   '*.server.dc1.consul',
-])('refuses %s', (name) => {
+])('rejects %s', (name) => {
   expect(() => refuseServerNames(['localhost', name], scope)).toThrow('reserved for servers');
 });
 
 test.each(['server.dc1.consul\0.example.com', 'a, DNS:server.dc1.consul', 'server.dc1.consul\n', ''])(
-  'refuses the malformed name %j',
+  'rejects the malformed name %j',
   (name) => {
     expect(() => refuseServerNames([name], scope)).toThrow('invalid DNS name');
   },
@@ -38,7 +38,7 @@ test.each([
   expect(() => refuseServerNames([name], scope)).not.toThrow();
 });
 
-test('uses the configured domain, and protects a datacenter that is named like a lookup', () => {
+test('uses the configured domain, and protects a datacenter whose name is also a DNS lookup label', () => {
   const other = { domain: 'sd.Example.com', datacenters: ['service'] };
   expect(() => refuseServerNames(['server.dc1.sd.example.com'], other)).toThrow('reserved for servers');
   expect(() => refuseServerNames(['*.service.sd.example.com'], other)).toThrow('reserved for servers');

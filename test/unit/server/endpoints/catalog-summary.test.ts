@@ -23,7 +23,7 @@ const put = (node: string, name: string, id: string, Tags: string[] = []) =>
   });
 
 describe('the summary of a datacenter', () => {
-  test('has a line a service and a line a node; each instance counts once, as its worst check', async () => {
+  test('has one row per service and node, and counts each instance once by its worst check', async () => {
     await put('a', 'web', 'web-1', ['v2', 'v1']);
     await put('b', 'web', 'web-2', ['v1']);
     await put('b', 'db', 'db-1');
@@ -41,7 +41,7 @@ describe('the summary of a datacenter', () => {
     ]);
   });
 
-  test('is the same list for all who ask until something changes, and only what changed is made anew', async () => {
+  test('is cached until something changes, and then recomputes only the changed rows', async () => {
     await put('a', 'web', 'web-1');
     await put('a', 'db', 'db-1');
     const first = await single.call('Internal.Summary', {});
@@ -54,7 +54,7 @@ describe('the summary of a datacenter', () => {
   });
 });
 
-test('a service whose name is written in two ways has each instance once in the dump', async () => {
+test('the dump lists each instance once if a service name has two spellings', async () => {
   await put('a', 'web', 'web-1');
   await put('b', 'Web', 'web-2');
   const { Nodes } = await single.call('Internal.ServiceDump', {});
@@ -63,7 +63,7 @@ test('a service whose name is written in two ways has each instance once in the 
 });
 
 test.each(['Internal.ServiceDump', 'Internal.Summary'] as const)(
-  '%s reads many services in turns, and all of one moment',
+  '%s reads many services in time slices and returns a consistent view',
   async (method) => {
     const clock = new BusyClock();
     single = singleServer({ clock });
@@ -91,6 +91,6 @@ test.each([
   ['service_prefix "a" { policy = "read" }', false],
   ['service_prefix "" { policy = "read" } service "secret" { policy = "deny" }', false],
   ['node_prefix "" { policy = "read" }', false],
-])('%s is a right over all services: %s', (rules, all) => {
+])('%s grants read access to all services: %s', (rules, all) => {
   expect(new Authorizer([parseRules(rules)], 'deny').mayAll('service:read')).toBe(all);
 });

@@ -18,8 +18,8 @@ const stateOf = async (Datacenter: string) =>
   (await single.server.caller.call('FederationState.Get', { Datacenter, TargetDatacenter: 'dc1' })).State;
 const own = () => stateOf('dc1');
 
-describe('the state of the own datacenter', () => {
-  test('is written by the first leader, also without gateways', async () => {
+describe('the federation state of the local datacenter', () => {
+  test('is written by the first leader even if there are no gateways', async () => {
     expect(await own()).toMatchObject({ Datacenter: 'dc1', MeshGateways: null });
     const { States } = await single.call('FederationState.List', {});
     expect(States).toHaveLength(1);
@@ -28,7 +28,7 @@ describe('the state of the own datacenter', () => {
     expect(gateways.DatacenterNodes).toEqual({});
   });
 
-  test('follows the mesh gateways, and nothing else', async () => {
+  test('is updated only when the mesh gateways change', async () => {
     const before = (await own())?.ModifyIndex;
     await single.call('Catalog.Register', { Node: 'n', Address: '192.0.2.9' });
     await single.clock.advance(10_000);
@@ -44,7 +44,7 @@ describe('the state of the own datacenter', () => {
     expect(await own()).toMatchObject({ MeshGateways: null });
   });
 
-  test('is left alone by a server that does not lead any more', async () => {
+  test('is not written by a stopped server', async () => {
     const { result: before } = single.store.federationStates.get('dc1');
     const { caller } = single.server;
     const registered = gateway('g1');
@@ -56,7 +56,7 @@ describe('the state of the own datacenter', () => {
   });
 });
 
-test('another datacenter can be written and deleted; an unknown one is none', async () => {
+test('the state of another datacenter can be written and deleted, and a missing state is null', async () => {
   const State = { Datacenter: 'dc2', MeshGateways: null, UpdatedAt: '2026-01-01T00:00:00Z', PrimaryModifyIndex: 7 };
   expect(await single.call('FederationState.Apply', { Op: 'upsert', State })).toBe(true);
   expect(await stateOf('dc2')).toMatchObject(State);

@@ -22,7 +22,7 @@ async function behind(ServiceName: string) {
 }
 
 describe('services behind a gateway', () => {
-  test('are those of its config entry, by name', async () => {
+  test('come from its config entry and are sorted by name', async () => {
     await http('a');
     await http('b');
     await ingress({ Name: 'b', Hosts: ['h'] }, { Name: 'a' });
@@ -33,7 +33,7 @@ describe('services behind a gateway', () => {
     expect(await behind('nobody')).toEqual([]);
   });
 
-  test('with a wildcard are all ordinary services that are not named', async () => {
+  test('include all other non-proxy services if the entry has a wildcard', async () => {
     await single.server.start();
     await register('web');
     await register('db');
@@ -49,7 +49,7 @@ describe('services behind a gateway', () => {
     ]);
   });
 
-  test('a waiting reader learns of a service that a wildcard takes in', async () => {
+  test('wake a blocking query when a new service matches the wildcard', async () => {
     await terminating({ Name: '*' });
     const { Index } = await single.call('Catalog.GatewayServices', { ServiceName: 'out' });
     const waiting = single.call('Catalog.GatewayServices', { ServiceName: 'out', MinQueryIndex: Index });
@@ -62,7 +62,7 @@ describe('instances', () => {
   const names = async (request: { ServiceName: string; Connect?: boolean; Ingress?: boolean }) =>
     (await single.call('Health.ServiceNodes', request)).Nodes.map(({ Service }) => Service.ID);
 
-  test('an ingress gateway answers for what it lets in', async () => {
+  test('an ingress query returns the gateways that expose the service', async () => {
     await http('web');
     await ingress({ Name: 'web' });
     await register('in', { Kind: 'ingress-gateway', Port: 8443 });
@@ -70,7 +70,7 @@ describe('instances', () => {
     expect(await names({ ServiceName: 'other', Ingress: true })).toEqual([]);
   });
 
-  test('a terminating gateway speaks for its services in the mesh, beside their own', async () => {
+  test('a Connect query returns terminating gateways as well as the service’s own instances', async () => {
     await terminating({ Name: 'web' });
     await register('web', { Connect: { Native: true } });
     await register('out', { Kind: 'terminating-gateway', Port: 8443 });
@@ -83,7 +83,7 @@ describe('instances', () => {
 describe('summaries', () => {
   const ingressName = (name: string) => `${name}.ingress.dc1.consul.`;
 
-  test('count instances and checks, and collect what instances say', async () => {
+  test('count instances and checks, and collect tags and external sources', async () => {
     await register('web', { ID: 'web-1', Tags: ['b', 'a'], Meta: { 'external-source': 'nomad' } });
     await register('web', { ID: 'web-2', Tags: ['a'] });
     await single.call('Catalog.Register', {
@@ -121,7 +121,7 @@ describe('summaries', () => {
     ]);
   });
 
-  test('behind an ingress gateway name the hosts, or the DNS name', async () => {
+  test('list the hosts or the DNS name of services behind an ingress gateway', async () => {
     await http('a');
     await http('b');
     await ingress({ Name: 'a', Hosts: ['h1', 'h2'] }, { Name: 'b' });
@@ -132,7 +132,7 @@ describe('summaries', () => {
     ]);
   });
 
-  test('of one kind only where that is asked for', async () => {
+  test('can be restricted to one service kind', async () => {
     await register('web');
     await register('gw', { Kind: 'mesh-gateway', Port: 1 });
     const { Nodes } = await single.call('Internal.ServiceDump', { ServiceKind: 'mesh-gateway', UseServiceKind: true });

@@ -43,8 +43,8 @@ test.each([
   expect(intentionPrecedence({ SourceNS, SourceName, DestinationNS, DestinationName })).toBe(precedence);
 });
 
-describe('creating', () => {
-  test('fills in what is left out', async () => {
+describe('creating an intention', () => {
+  test('applies defaults to omitted fields', async () => {
     const intention = await read(await create('web', 'db'));
     expect(intention).toMatchObject({ SourceNS: 'default', DestinationNS: 'default', SourceType: 'consul', Meta: {} });
     expect(intention).toMatchObject({ Precedence: 9, CreatedAt: intention.UpdatedAt });
@@ -73,18 +73,18 @@ describe('creating', () => {
       { SourceName: 'a', DestinationName: 'b', Action: 'deny', Meta: { k: 'x'.repeat(513) } },
       ['Meta value for key "k" exceeds maximum length 512'],
     ],
-  ])('%j is refused', async (intention, problems) => {
+  ])('rejects %j', async (intention, problems) => {
     const apply = single.call('Intention.Apply', { Op: 'create', Intention: intention });
     const head = problems.length === 1 ? '1 error' : `${problems.length} errors`;
     const lines = problems.map((problem) => `\t* ${problem}\n`).join('');
     await expect(apply).rejects.toThrow(`${head} occurred:\n${lines}\n`);
   });
 
-  test('with an ID is refused', async () => {
+  test('rejects a request that has an ID', async () => {
     await expect(create('a', 'b', 'allow', { ID: 'x' })).rejects.toThrow('ID must be empty when creating');
   });
 
-  test('a second one between the same services is refused and changes nothing', async () => {
+  test('rejects a duplicate for the same services and changes nothing', async () => {
     const id = await create('web', 'db');
     await expect(create('WEB', 'db', 'deny')).rejects.toThrow(
       `duplicate intention found: ALLOW default/web => default/db (ID: ${id}, Precedence: 9)`,
@@ -93,8 +93,8 @@ describe('creating', () => {
   });
 });
 
-describe('updating', () => {
-  test('keeps the time of creation and nothing else that is left out', async () => {
+describe('updating an intention', () => {
+  test('keeps the creation time and resets all other omitted fields', async () => {
     const ID = await create('web', 'db', 'allow', { Description: 'd', Meta: { k: 'v' } });
     const before = await read(ID);
     await single.clock.advance(60_000);
@@ -110,7 +110,7 @@ describe('updating', () => {
     expect(after.Hash).not.toEqual(before.Hash);
   });
 
-  test.each(['update', 'delete'] as const)('%s of an unknown one is refused', async (Op) => {
+  test.each(['update', 'delete'] as const)('%s of an unknown intention is rejected', async (Op) => {
     const ID = 'eeeeeeee-0000-4000-8000-000000000002';
     const verb = Op === 'update' ? 'modify' : 'delete';
     await expect(single.call('Intention.Apply', { Op, Intention: { ID } })).rejects.toThrow(
@@ -119,7 +119,7 @@ describe('updating', () => {
   });
 });
 
-describe('reading', () => {
+describe('reading intentions', () => {
   beforeEach(async () => {
     await create('*', '*', 'deny');
     await create('web', '*', 'deny');
@@ -127,7 +127,7 @@ describe('reading', () => {
     await create('web', 'db');
   });
 
-  test('matches list the most exact first, and null where nothing fits', async () => {
+  test('matches are sorted by precedence, and are null if there are none', async () => {
     expect(await match('destination', 'db', 'cache')).toEqual([
       ['web>db', '*>db', 'web>*', '*>*'],
       ['web>*', '*>*'],
@@ -143,11 +143,11 @@ describe('reading', () => {
     ['web', 'db', true],
     ['api', 'db', false],
     ['web', 'cache', false],
-  ])('%s may reach %s: %s', async (source, destination, may) => {
+  ])('%s may connect to %s: %s', async (source, destination, may) => {
     expect(await allowed(source, destination)).toBe(may);
   });
 
-  test('a filter narrows the list but not its index', async () => {
+  test('a filter does not change the list’s index', async () => {
     const all = await single.call('Intention.List', {});
     const some = await single.call('Intention.List', { Filter: 'Action == allow' });
     expect(all.Intentions).toHaveLength(4);
@@ -155,19 +155,19 @@ describe('reading', () => {
     expect(some.Index).toBe(all.Index);
   });
 
-  test('without an intention everybody may', async () => {
+  test('connections are allowed if no intention matches', async () => {
     single = singleServer();
     expect(await allowed('a', 'b')).toBe(true);
   });
 
-  test('a list that is waited for comes with the next change', async () => {
+  test('a blocking list returns on the next change', async () => {
     const { Index } = await single.call('Intention.List', {});
     const waiting = single.call('Intention.List', { MinQueryIndex: Index });
     await create('a', 'b');
     expect((await waiting).Intentions).toHaveLength(5);
   });
 
-  test('one that is not there is an error', async () => {
+  test('getting an unknown intention is an error', async () => {
     const get = (IntentionID: string) => single.call('Intention.Get', { IntentionID });
     await expect(get('eeeeeeee-0000-4000-8000-000000000002')).rejects.toThrow('Intention not found');
     await expect(get('nonsense')).rejects.toThrow('index error: UUID must be 36 characters');

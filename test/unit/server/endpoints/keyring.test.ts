@@ -4,11 +4,11 @@ import { singleServer } from '../single.ts';
 
 const list = { Operation: 'list', Key: '', Forwarded: false, RelayFactor: 0, LocalOnly: false } as const;
 
-describe('while nothing is encrypted', () => {
+describe('without gossip encryption', () => {
   const operate = async (more: Partial<KeyringRequest> = {}) =>
     (await singleServer().call('Internal.KeyringOperation', { ...list, ...more })).Responses;
 
-  test('every pool says so', async () => {
+  test('every pool reports an empty keyring', async () => {
     const problem = 'Keyring is empty (encryption not enabled)';
     expect(await operate()).toMatchObject([
       { WAN: true, Messages: { 'self.dc1': problem }, Error: '1/1 nodes reported failure' },
@@ -16,7 +16,7 @@ describe('while nothing is encrypted', () => {
     ]);
   });
 
-  test('there is none to change', async () => {
+  test('key changes fail', async () => {
     const problem = 'No keyring to modify (encryption not enabled)';
     for (const Operation of ['install', 'use', 'remove'] as const) {
       expect(await operate({ Operation })).toMatchObject([
@@ -26,21 +26,21 @@ describe('while nothing is encrypted', () => {
     }
   });
 
-  test.each([{ Forwarded: true }, { LocalOnly: true }])('only the LAN is asked with %j', async (more) => {
+  test.each([{ Forwarded: true }, { LocalOnly: true }])('only the LAN pool is queried with %j', async (more) => {
     expect((await operate(more)).map(({ WAN }) => WAN)).toEqual([false]);
   });
 
-  test('Consul names no datacenter when it passes the question on', async () => {
+  test('a forwarded request without a datacenter is accepted, as Consul sends it', async () => {
     expect(await operate({ Forwarded: true, Datacenter: '' })).toMatchObject([{ WAN: false, Datacenter: 'dc1' }]);
   });
 
-  test('a key that is none is refused', async () => {
+  test('a malformed key is rejected', async () => {
     const [wan] = await operate({ Operation: 'install', Key: 'not base64' });
     expect(wan).toMatchObject({ Messages: null, Error: 'illegal base64 data at input byte 3' });
   });
 });
 
-test('gossip is asked where there is one', async () => {
+test('operations are delegated to the gossip keyring if there is one', async () => {
   const asked: KeyringRequest[] = [];
   const answer: KeyringResponse = {
     WAN: false,
@@ -89,14 +89,14 @@ describe('other datacenters', () => {
   const responses = async (more: Partial<KeyringRequest> = {}) =>
     (await withOthers().call('Internal.KeyringOperation', { ...list, ...more })).Responses;
 
-  test('are asked for their LAN pools, and say it when they cannot be reached', async () => {
+  test('are queried for their LAN pools, and an unreachable one is reported as an error', async () => {
     const said = await responses();
     expect(said.map(({ Datacenter }) => Datacenter)).toEqual(['dc1', 'dc1', 'dc2', 'dc3']);
     expect(said.at(-1)?.Error).toMatch(/connection refused/);
     expect(asked.every(({ Forwarded }) => Forwarded)).toBe(true);
   });
 
-  test.each([{ Forwarded: true }, { LocalOnly: true }])('are not asked with %j', async (more) => {
+  test.each([{ Forwarded: true }, { LocalOnly: true }])('are not queried with %j', async (more) => {
     expect((await responses(more)).map(({ Datacenter }) => Datacenter)).toEqual(['dc1']);
   });
 });

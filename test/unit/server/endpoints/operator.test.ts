@@ -11,8 +11,8 @@ beforeEach(async () => {
   await single.server.start();
 });
 
-describe('the configuration of a lone server', () => {
-  test('names it as the catalog does', async () => {
+describe('the Raft configuration of a standalone server', () => {
+  test('lists the server under its catalog name', async () => {
     expect(await single.call('Operator.RaftGetConfiguration', {})).toEqual({
       Servers: [{ ID: id, Node: 'self', Address: address, Leader: true, ProtocolVersion: '3', Voter: true }],
       Index: 1,
@@ -24,13 +24,13 @@ describe('the configuration of a lone server', () => {
     ['Address', 'address "192.0.2.1:8300" was not found in the Raft configuration', '192.0.2.1:8300'],
     ['ID', 'need at least one voter in configuration', id],
     ['Address', 'need at least one voter in configuration', address],
-  ] as const)('removal by %s is refused: %s', async (by, message, value) => {
+  ] as const)('removal by %s is rejected: %s', async (by, message, value) => {
     const method = by === 'ID' ? 'Operator.RaftRemovePeerByID' : 'Operator.RaftRemovePeerByAddress';
     await expect(single.call(method, { [by]: value })).rejects.toThrow(new RegExp(`^${message}`));
   });
 });
 
-test('leadership is handed to whom an operator names, or to the best', async () => {
+test('leadership is transferred to the given server, or to the log’s choice if none is given', async () => {
   await expect(single.call('Operator.TransferLeader', {})).rejects.toThrow(
     'cannot find peer to transfer leadership to',
   );
@@ -51,14 +51,14 @@ describe("autopilot's settings", () => {
     return single.call('Operator.AutopilotSetConfiguration', { Config, CAS });
   };
 
-  test('are written by the first leader, and not again', async () => {
+  test('are written once, by the first leader', async () => {
     const first = await read();
     expect(first).toMatchObject({ MinQuorum: 3, CreateIndex: first.ModifyIndex });
     await single.server.start();
     expect(await read()).toBe(first);
   });
 
-  test('are replaced with a new index and the old creation', async () => {
+  test('get a new ModifyIndex and keep their CreateIndex when replaced', async () => {
     const { CreateIndex } = await read();
     expect(await write(false, 0)).toBe(false);
     const after = await read();
@@ -66,20 +66,20 @@ describe("autopilot's settings", () => {
     expect(after.ModifyIndex).toBeGreaterThan(CreateIndex);
   });
 
-  test('with an index only while it is theirs', async () => {
+  test('are replaced by a check-and-set only if the index matches', async () => {
     const { ModifyIndex } = await read();
     expect(await write(true, ModifyIndex + 1)).toBe(false);
     expect(await write(true, ModifyIndex)).toBe(true);
     expect(await write(true, ModifyIndex)).toBe(false);
   });
 
-  test('cannot be read before there are any', async () => {
+  test('cannot be read before they are initialized', async () => {
     single = singleServer();
     await expect(read()).rejects.toThrow(new CallError('autopilot config not initialized yet'));
   });
 });
 
-test('a lone server is well, and tells since when', async () => {
+test('a standalone server is healthy and keeps its StableSince time', async () => {
   const health = () => single.call('Operator.ServerHealth', {});
   const before = await health();
   expect(before).toMatchObject({ Healthy: true, FailureTolerance: 0 });

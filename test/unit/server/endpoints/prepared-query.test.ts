@@ -1,4 +1,4 @@
-// Executing prepared queries: who is in the result, in which order, and where else is asked.
+// Tests the execution of prepared queries: result selection, ordering and failover.
 import * as fc from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
 import {
@@ -85,23 +85,23 @@ beforeEach(async () => {
   }
 });
 
-describe('the result has', () => {
+describe('the result contains', () => {
   test.each<readonly [string, Partial<PreparedQuery['Service']>, readonly string[]]>([
     ['no critical instances', {}, ['a', 'b', 'd']],
     ['passing instances only', { OnlyPassing: true }, ['a', 'd']],
-    ['those whose bad check does not count', { IgnoreCheckIDs: ['c'], OnlyPassing: true }, ['a', 'b', 'c', 'd']],
-    ['those with a tag, in any letter case', { Tags: ['even'] }, ['a']],
-    ['those without a tag', { Tags: ['ALL', '!EVEN'] }, ['b', 'd']],
-    ['those on nodes with metadata', { NodeMeta: { even: 'false' } }, ['b', 'd']],
-    ['those with metadata', { ServiceMeta: { n: 'd' } }, ['d']],
-    ['nobody of an unknown service', { Service: 'nope' }, []],
-    ['nobody who speaks Connect', { Connect: true }, []],
+    ['instances whose failing check is ignored', { IgnoreCheckIDs: ['c'], OnlyPassing: true }, ['a', 'b', 'c', 'd']],
+    ['instances with a tag, ignoring case', { Tags: ['even'] }, ['a']],
+    ['instances without a negated tag', { Tags: ['ALL', '!EVEN'] }, ['b', 'd']],
+    ['instances on nodes with matching metadata', { NodeMeta: { even: 'false' } }, ['b', 'd']],
+    ['instances with matching metadata', { ServiceMeta: { n: 'd' } }, ['d']],
+    ['no instances for an unknown service', { Service: 'nope' }, []],
+    ['no instances for a Connect query if none supports Connect', { Connect: true }, []],
   ])('%s', async (_, Service, expected) => {
     await create({ Service });
     expect((await execute()).toSorted()).toEqual(expected);
   });
 
-  test('all that is asked for, in a random order', async () => {
+  test('the matching instances in random order, up to the limit', async () => {
     await create();
     const orders = new Set<string>();
     for (let i = 0; i < 60; i++) orders.add((await execute()).join(''));
@@ -112,37 +112,42 @@ describe('the result has', () => {
   });
 });
 
-describe('near', () => {
+describe('sorting by distance', () => {
   beforeEach(() => place({ self: 0.31, a: 0.1, b: 0.2, d: 0.3 }));
 
   test.each<readonly [string, string, Partial<PreparedQueryExecuteRequest>, string]>([
-    ['a node of the query', 'a', {}, 'abd'],
-    ['a node of the request, which wins', 'a', { Source: { Datacenter: 'dc1', Node: 'd' } }, 'dba'],
-    ['the agent asked', '_agent', {}, 'dba'],
-    ['the client’s address', '_ip', { Source: { Datacenter: '', Node: '', Ip: '192.0.2.4' } }, 'dba'],
+    ['starts from the query’s Near node', 'a', {}, 'abd'],
+    ['prefers the request’s source node', 'a', { Source: { Datacenter: 'dc1', Node: 'd' } }, 'dba'],
+    ['starts from the requesting agent for _agent', '_agent', {}, 'dba'],
+    [
+      'starts from the client’s address for _ip',
+      '_ip',
+      { Source: { Datacenter: '', Node: '', Ip: '192.0.2.4' } },
+      'dba',
+    ],
   ])('%s', async (_, Near, request, expected) => {
     await create({ Service: { Near } });
     for (let i = 0; i < 10; i++) expect((await execute(request)).join('')).toBe(expected);
   });
 
   test.each([
-    ['an address nobody has', { Source: { Datacenter: '', Node: '', Ip: '192.0.2.99' } }],
-    ['another datacenter', { Source: { Datacenter: 'dc2', Node: 'a' } }],
-  ])('%s leaves the order to chance', async (_, request) => {
+    ['an unknown address', { Source: { Datacenter: '', Node: '', Ip: '192.0.2.99' } }],
+    ['a node in another datacenter', { Source: { Datacenter: 'dc2', Node: 'a' } }],
+  ])('from %s leaves the order random', async (_, request) => {
     await create({ Service: { Near: '_ip' } });
     const firsts = new Set<string | undefined>();
     for (let i = 0; i < 60; i++) firsts.add((await execute(request))[0]);
     expect(firsts.size).toBe(3);
   });
 
-  test('the node itself comes first among equals', async () => {
+  test('puts the source node first among equally distant nodes', async () => {
     await place({ a: 0.2, b: 0.2, d: 0.2 });
     await create({ Service: { Near: 'b' } });
     for (let i = 0; i < 20; i++) expect((await execute())[0]).toBe('b');
   });
 });
 
-test('a query for many instances goes through them in turns', async () => {
+test('a query processes many instances in time slices', async () => {
   const clock = new BusyClock();
   single = singleServer({ clock });
   const many = 2000;
@@ -159,7 +164,7 @@ test('a query for many instances goes through them in turns', async () => {
   expect(clock.turns - before).toBeGreaterThan(3);
 });
 
-test('sorted lists are nearest first, unknown places last, equals as they were', () => {
+test('sorting is stable, with the nearest nodes first and unknown distances last', () => {
   const row = fc.record({ node: fc.constantFrom('a', 'b', 'c', 'd'), id: fc.nat() });
   const places = fc.dictionary(fc.constantFrom('a', 'b', 'c'), fc.nat(3));
   const near = { clock: new VirtualClock(), datacenter: 'dc1' };
@@ -174,7 +179,7 @@ test('sorted lists are nearest first, unknown places last, equals as they were',
   );
 });
 
-describe('PreparedQuery.Apply refuses', () => {
+describe('PreparedQuery.Apply rejects', () => {
   test.each<readonly [Given, string]>([
     [{ Name: '' }, 'Must be bound to a session'],
     [
@@ -193,7 +198,7 @@ describe('PreparedQuery.Apply refuses', () => {
     await expect(create(given)).rejects.toThrow(new CallError(`Invalid prepared query: ${problem}`));
   });
 
-  test('ids of its own choice for new queries, and unknown ones for old', async () => {
+  test('a create with an ID, and an update or delete with an unknown ID', async () => {
     await expect(create({ ID: session })).rejects.toThrow('ID must be empty when creating a new prepared query');
     for (const Op of ['update', 'delete'] as const) {
       await expect(single.call('PreparedQuery.Apply', { Op, Query: query({ ID: session }) })).rejects.toThrow(
@@ -226,7 +231,7 @@ test('a template is executed and explained by its name', async () => {
   );
 });
 
-describe('failing over', () => {
+describe('failover', () => {
   const empty: PreparedQueryExecuteReply = {
     Service: 'web',
     Nodes: [],
@@ -246,7 +251,7 @@ describe('failing over', () => {
     [1, ['far', 'near', 'has'], ['near', 'far', 'has'], 'has'],
     [4, null, ['near', 'mid', 'far', 'has'], 'has'],
     [0, ['broken', 'has'], ['broken', 'has'], 'has'],
-  ])('to the nearest %i and %j asks %j', async (NearestN, Datacenters, expected, answering) => {
+  ])('with NearestN %i and Datacenters %j queries %j', async (NearestN, Datacenters, expected, answering) => {
     const asked: string[] = [];
     const reply = await failOver(query({ Service: { Failover: { NearestN, Datacenters } } }), empty, request, {
       clock: new VirtualClock(),
@@ -282,7 +287,7 @@ describe('failing over', () => {
   const never = new Promise<never>(() => undefined);
   const has = (Datacenter: string): PreparedQueryExecuteReply => ({ ...empty, Datacenter, Nodes: [{} as never] });
 
-  test('a datacenter that says nothing holds the others up for a second only', async () => {
+  test('an unresponsive datacenter delays the next by only one second', async () => {
     const { clock, signals, reply } = slow({ gone: never, dark: never, well: Promise.resolve(has('well')) });
     await clock.advance(1_999);
     expect(signals).toHaveLength(2);
@@ -292,7 +297,7 @@ describe('failing over', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('whoever answers late is heard as long as nobody else has an answer', async () => {
+  test('a late response is used if no other datacenter has instances', async () => {
     let answer: (reply: PreparedQueryExecuteReply) => void = () => undefined;
     const late = new Promise<PreparedQueryExecuteReply>((resolve) => (answer = resolve));
     const { clock, reply } = slow({ late, none: Promise.resolve({ ...empty, Datacenter: 'none' }) });
@@ -303,7 +308,7 @@ describe('failing over', () => {
 });
 
 describe('Coordinate.Update', () => {
-  test('writes the last report of each node after a while, and at most so many', async () => {
+  test('writes each node’s latest update after a delay, in a limited number of batches', async () => {
     const before = single.store.lastIndex;
     await place({ a: 1 });
     expect(single.store.lastIndex).toBe(before + 1);
@@ -319,11 +324,11 @@ describe('Coordinate.Update', () => {
     [null, 'invalid coordinate'],
     [{ ...unmeasuredCoordinate, Height: Number.NaN }, 'invalid coordinate'],
     [{ ...unmeasuredCoordinate, Vec: [1] }, 'incompatible coordinate'],
-  ])('refuses %j', async (Coord, problem) => {
+  ])('rejects %j', async (Coord, problem) => {
     await expect(single.call('Coordinate.Update', { Node: 'a', Coord })).rejects.toThrow(new CallError(problem));
   });
 
-  test('is forgotten where coordinates are disabled', async () => {
+  test('is discarded if coordinates are disabled', async () => {
     single = singleServer({ disableCoordinates: true });
     await single.server.start();
     await place({ self: 1 });

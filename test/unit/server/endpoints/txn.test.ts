@@ -1,4 +1,4 @@
-// `Txn.*`: what is refused before the log, what operations return, what they say when they fail.
+// Tests `Txn.*`: validation before the log, operation results and error messages.
 import { beforeEach, describe, expect, test } from 'vitest';
 import { CallError, type TxnOp, type TxnResponse } from '../../../../src/model/index.ts';
 import { check, service } from '../../state/helpers.ts';
@@ -33,7 +33,7 @@ beforeEach(async () => {
   );
 });
 
-describe('texts of failures', () => {
+describe('transaction errors', () => {
   const other = '00000000-0000-4000-8000-00000000000f';
   test.each<[TxnOp, string]>([
     [kv('set', ''), 'Must provide key'],
@@ -84,18 +84,18 @@ describe('texts of failures', () => {
     expect(JSON.stringify(single.store.nodeDump())).toBe(before);
   });
 
-  test('all that is wrong is told, as long as it gets so far', async () => {
+  test('all errors of the first failing stage are reported', async () => {
     expect(await errorsOf(kv('get', 'x'), kv('set', 'y'), kv('cas', 'k', { ModifyIndex: 1 }))).toEqual([
       `0: key "x" doesn't exist`,
       '2: failed to set key "k", index is stale',
     ]);
-    // What is refused before the log hides the rest.
+    // A validation error prevents the remaining operations from being evaluated.
     const { lastIndex } = single.store;
     expect(await errorsOf(kv('get', 'x'), kv('set', ''))).toEqual(['1: Must provide key']);
     expect(single.store.lastIndex).toBe(lastIndex);
   });
 
-  test('a failed transaction uses up an index and wakes nobody', async () => {
+  test('a failed transaction consumes an index and wakes no watcher', async () => {
     let woken = false;
     const watch: string[] = [];
     single.store.kvGet('other', watch);
@@ -111,7 +111,7 @@ describe('texts of failures', () => {
 });
 
 describe('results', () => {
-  test('writes of keys come without their value, reads with it, deletions not at all', async () => {
+  test('KV writes return entries without values, reads include values, and deletes return nothing', async () => {
     const { Results } = await txn(
       kv('set', 'a', { Value: Buffer.from('1'), Flags: 2n ** 64n - 1n }),
       kv('get', 'a'),
@@ -133,7 +133,7 @@ describe('results', () => {
     expect(single.store.kvList('').result).toBe(null);
   });
 
-  test('compare-and-set writes where the index fits', async () => {
+  test('compare-and-set writes succeed if the index matches', async () => {
     const given = { ModifyIndex: 4 };
     const { Errors, Results } = await txn(
       kv('cas', 'k', given),
@@ -154,7 +154,7 @@ describe('results', () => {
     expect(Results?.[1]).toEqual({ Node: single.store.node('n') });
   });
 
-  test('nodes are found by ID too, and a service or check without ID gets its name', async () => {
+  test('nodes can be read by ID, and a missing service or check ID defaults to the name', async () => {
     const { Results } = await txn(
       node('get', '', { ID: '02000000-0000-4000-8000-000000000002' }),
       svc('set', 'n', 'api', { ID: '' }),
@@ -167,7 +167,7 @@ describe('results', () => {
     ]);
   });
 
-  test('deletions take what hangs on it along', async () => {
+  test('deletions cascade to sessions and their locks', async () => {
     const ID = await single.call('Session.Apply', { Op: 'create', Session: { Node: 'n', NodeChecks: ['c'] } });
     await txn(kv('lock', 'held', { Session: ID }));
     expect(
@@ -179,7 +179,7 @@ describe('results', () => {
     expect(single.store.kvGet('held').result?.[0]?.Session).toBe('');
   });
 
-  test('a session operation deletes the row and leaves its locks', async () => {
+  test('a session delete removes the session but does not release its locks', async () => {
     const ID = await single.call('Session.Apply', { Op: 'create', Session: { Node: 'n' } });
     await txn(kv('lock', 'held', { Session: ID }));
     expect(await txn({ Session: { Verb: 'delete', Session: { ID } } })).toEqual({ Results: [], Errors: null });
@@ -192,7 +192,7 @@ describe('results', () => {
 });
 
 describe('Txn.Read', () => {
-  test('answers past the log, without index', async () => {
+  test('bypasses the log and returns no index', async () => {
     const { lastIndex } = single.store;
     const reply = await single.call('Txn.Read', { Ops: [kv('get', 'k'), svc('get', 'n', 'web')] });
     expect(reply).toMatchObject({ Index: 0, KnownLeader: true, Errors: null });
@@ -211,7 +211,7 @@ describe('Txn.Read', () => {
   });
 
   test.each([kv('set', 'k'), node('set', 'x'), svc('delete', 'n', 'web'), chk('jump', 'n', 'c')])(
-    'takes no write: %j',
+    'rejects the write %j',
     async (op) => {
       await expect(single.call('Txn.Read', { Ops: [op] })).rejects.toThrow(CallError);
       expect(single.store.kvGet('k').index).toBe(4);

@@ -15,7 +15,7 @@ let store: StateStore;
 let lan: LanServers;
 let servers: { Suffrage: 0 | 1; ID: string; Address: string }[];
 let stats: Map<string, ServerStats | Error>;
-/** What a server says of itself. */
+/** Returns a server's Raft statistics. */
 let answer: (name: string) => Promise<ServerStats>;
 let done: string[];
 let autopilot: Autopilot;
@@ -91,7 +91,7 @@ async function healthOf(number: number) {
 }
 
 describe('health', () => {
-  test('is that of all servers', async () => {
+  test('is reported for all servers', async () => {
     expect(autopilot.health).toEqual({ Healthy: false, FailureTolerance: 0, Servers: [] });
     expect(await healthOf(1)).toEqual({
       ID: idOf(1),
@@ -114,27 +114,27 @@ describe('health', () => {
   });
 
   test.each<[string, Partial<ServerStats>, boolean]>([
-    ['the leader itself', { LastContact: '0' }, true],
-    ['as far away as may be', { LastContact: '200ms' }, true],
-    ['further away', { LastContact: '200.1ms' }, false],
-    ['one that never heard of a leader', { LastContact: 'never' }, false],
-    ['one that says something else', { LastContact: 'recently' }, false],
-    ['one of another term', { LastTerm: 2 }, false],
-    ['as far behind as may be', { LastIndex: 750 }, true],
-    ['further behind', { LastIndex: 749 }, false],
+    ['is good for the leader itself', { LastContact: '0' }, true],
+    ['is good at the last-contact threshold', { LastContact: '200ms' }, true],
+    ['is bad beyond the last-contact threshold', { LastContact: '200.1ms' }, false],
+    ['is bad for a server that never had a leader', { LastContact: 'never' }, false],
+    ['is bad if the last contact cannot be parsed', { LastContact: 'recently' }, false],
+    ['is bad for a server in another term', { LastTerm: 2 }, false],
+    ['is good at the trailing log limit', { LastIndex: 750 }, true],
+    ['is bad beyond the trailing log limit', { LastIndex: 749 }, false],
   ])('%s', async (_, more, expected) => {
     stats.set('s2', { ...well, ...more });
     expect((await healthOf(2))?.Healthy).toBe(expected);
     expect(autopilot.health).toMatchObject({ Healthy: expected, FailureTolerance: expected ? 1 : 0 });
   });
 
-  test('follows the settings', async () => {
+  test('uses the configured thresholds', async () => {
     settings({ LastContactThreshold: 1e9, MaxTrailingLogs: 900 });
     stats.set('s2', { ...well, LastContact: '900ms', LastIndex: 100 });
     expect((await healthOf(2))?.Healthy).toBe(true);
   });
 
-  test('is none for whoever does not answer, is dead, or is unknown', async () => {
+  test('is bad for unresponsive, failed and unknown servers', async () => {
     stats.set('s2', new Error('connection refused'));
     lan.update(serverMember(3, { Status: memberStatus.failed }));
     servers.push({ Suffrage: suffrage.voter, ID: idOf(9), Address: '10.0.0.9:8300' });
@@ -143,7 +143,7 @@ describe('health', () => {
     expect(await healthOf(9)).toMatchObject({ Healthy: false, SerfStatus: 'none', Name: '' });
   });
 
-  test('is asked anew every two seconds, and tells since when it is as it is', async () => {
+  test('is polled every two seconds, and StableSince records the last change', async () => {
     const since = (await healthOf(2))!.StableSince;
     await clock.advance(healthIntervalMs);
     expect(await healthOf(2)).toMatchObject({ StableSince: since });
@@ -152,7 +152,7 @@ describe('health', () => {
     expect(await healthOf(2)).toMatchObject({ Healthy: false, StableSince: since + 2 * healthIntervalMs });
   });
 
-  test('is asked at a shorter interval only while it changes', async () => {
+  test('is polled at a shorter interval only while it changes', async () => {
     let asked = 0;
     const usual = answer;
     answer = (name) => {
@@ -171,7 +171,7 @@ describe('health', () => {
     expect(autopilot.health.Healthy).toBe(false);
   });
 
-  test('does not ask a server again that has not answered yet', async () => {
+  test('is not polled again while a request is pending', async () => {
     let asked = 0;
     answer = (name) => {
       if (name === 's2') asked++;
@@ -184,7 +184,7 @@ describe('health', () => {
 });
 
 describe('promotion', () => {
-  test('waits until a server has been well for long enough', async () => {
+  test('waits until a server has been healthy for the stabilization time', async () => {
     add(4, suffrage.nonvoter);
     stats.set('s4', new Error('starting'));
     autopilot.start();
@@ -198,7 +198,7 @@ describe('promotion', () => {
     expect(done).toEqual([`promote ${idOf(4)}`]);
   });
 
-  test('follows the settings', async () => {
+  test('uses the configured stabilization time', async () => {
     settings({ ServerStabilizationTime: 60e9 });
     add(4, suffrage.nonvoter);
     autopilot.start();
@@ -217,29 +217,29 @@ describe('dead servers', () => {
     return done;
   };
 
-  test('leave when the others can spare them', async () => {
+  test('are removed if the others keep a quorum', async () => {
     fail(2);
     expect(await look()).toEqual(['force-leave s2']);
   });
 
-  test('that gossip does not know are taken out', async () => {
+  test('are removed from Raft if they are not in the gossip pool', async () => {
     lan.forget('s2');
     expect(await look()).toEqual([`remove ${idOf(2)}`]);
   });
 
-  test('stay when too many are gone', async () => {
+  test('are kept if too many are dead', async () => {
     fail(2);
     lan.forget('s3');
     expect(await look()).toEqual([]);
   });
 
-  test('stay when fewer than the least number would be left', async () => {
+  test('are kept if fewer than MinQuorum would remain', async () => {
     settings({ MinQuorum: 3 });
     fail(2);
     expect(await look()).toEqual([]);
   });
 
-  test('that do not vote go at once', async () => {
+  test('are always removed if they are non-voters', async () => {
     add(4, suffrage.nonvoter);
     fail(4);
     fail(2);
@@ -247,18 +247,18 @@ describe('dead servers', () => {
     expect(await look()).toEqual(['force-leave s4']);
   });
 
-  test('that are none of ours are nobody’s business here', async () => {
+  test('are ignored if they are not in the Raft configuration', async () => {
     lan.update(serverMember(8, { Status: memberStatus.failed }));
     expect(await look()).toEqual([]);
   });
 
-  test('stay when cleaning up is off', async () => {
+  test('are kept if cleanup is disabled', async () => {
     settings({ CleanupDeadServers: false });
     fail(2);
     expect(await look()).toEqual([]);
   });
 
-  test('are looked for every ten seconds', async () => {
+  test('are checked for every ten seconds', async () => {
     autopilot.start();
     fail(2);
     await clock.advance(9_999);

@@ -47,19 +47,19 @@ async function attempt(on: Bootstrapper): Promise<void> {
 
 const voter = (number: number) => ({ Suffrage: suffrage.voter, ID: idOf(number), Address: `10.0.0.${number}:8300` });
 
-test('one expected server is a cluster of its own', async () => {
+test('a server that expects one server bootstraps a cluster by itself', async () => {
   await attempt(bootstrapper(1));
   expect(configured).toEqual([{ Servers: [voter(1)] }]);
 });
 
-test('one that is not to begin waits to be taken in', async () => {
+test('a server without bootstrap_expect waits to be added', async () => {
   for (const number of [1, 2, 3]) lan.update(member(number, { bootstrapExpect: 0 }));
   await attempt(bootstrapper(0));
   expect(configured).toEqual([]);
 });
 
 describe('three expected servers', () => {
-  test('begin when they have found each other, once', async () => {
+  test('bootstrap once, when all have joined', async () => {
     const on = bootstrapper();
     for (const number of [1, 2]) lan.update(member(number));
     await attempt(on);
@@ -70,7 +70,7 @@ describe('three expected servers', () => {
     expect(configured).toEqual([{ Servers: [voter(1), voter(2), voter(3)] }]);
   });
 
-  test('do not count those who do not vote, dead ones and those of other datacenters', async () => {
+  test('do not count non-voters, failed servers or servers of other datacenters', async () => {
     for (const number of [1, 2]) lan.update(member(number));
     lan.update(member(3, { nonVoter: true }));
     lan.update({ ...member(4), Status: memberStatus.failed });
@@ -85,7 +85,7 @@ describe('three expected servers', () => {
 
   test.each([
     ['expects another number', { bootstrapExpect: 5 }],
-    ['begins by itself', { bootstrap: true, bootstrapExpect: 0 }],
+    ['is in bootstrap mode', { bootstrap: true, bootstrapExpect: 0 }],
   ])('wait while one of them %s', async (_, more) => {
     for (const number of [1, 2]) lan.update(member(number));
     lan.update(member(3, more));
@@ -93,7 +93,7 @@ describe('three expected servers', () => {
     expect(configured).toEqual([]);
   });
 
-  test('leave it when one of them is in a cluster already', async () => {
+  test('do not bootstrap if one of them already has peers', async () => {
     for (const number of [1, 2, 3]) lan.update(member(number));
     peersOf = async (name) => (name === 's2' ? ['10.0.0.9:8300'] : []);
     const on = bootstrapper();
@@ -103,7 +103,7 @@ describe('three expected servers', () => {
     expect(configured).toEqual([]);
   });
 
-  test('leave it when the entry of a faster one has come', async () => {
+  test('do not bootstrap if another server’s configuration entry has arrived', async () => {
     for (const number of [1, 2, 3]) lan.update(member(number));
     peersOf = async () => {
       log.lastIndex = 1;
@@ -113,7 +113,7 @@ describe('three expected servers', () => {
     expect(configured).toEqual([]);
   });
 
-  test('ask one that does not answer six times, then go on without its answer', async () => {
+  test('try an unresponsive server six times and then continue', async () => {
     for (const number of [1, 2, 3]) lan.update(member(number));
     const askedAtMs: number[] = [];
     peersOf = async (name) => {
@@ -126,7 +126,7 @@ describe('three expected servers', () => {
     expect(configured).toHaveLength(1);
   });
 
-  test('stop asking when the server stops', async () => {
+  test('stop retrying when the server stops', async () => {
     for (const number of [1, 2, 3]) lan.update(member(number));
     peersOf = () => Promise.reject(new Error('connection refused'));
     const on = bootstrapper();
@@ -140,7 +140,7 @@ describe('three expected servers', () => {
 test.each([
   ['a log', { lastIndex: 7, peers: [] }],
   ['a configuration', { lastIndex: 0, peers: ['10.0.0.1:8300'] }],
-])('a server that has %s does not begin again', async (_, has) => {
+])('a server that has %s does not bootstrap again', async (_, has) => {
   Object.assign(log, has);
   await attempt(bootstrapper(1));
   expect(configured).toEqual([]);

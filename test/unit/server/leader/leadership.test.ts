@@ -10,7 +10,7 @@ let happened: string[];
 let isLeader: boolean;
 let isLeaseHeld: boolean;
 let lead: (now: boolean) => void;
-/** How the log and the duties behave. */
+/** The behaviour of the fake log and duties. */
 let behaviour: {
   barrier: () => Promise<void>;
   establish: () => Promise<void>;
@@ -71,12 +71,12 @@ beforeEach(() => {
 
 afterEach(() => leadership.stop());
 
-/** What happened since the last question. */
+/** Returns the events recorded since the last call. */
 function taken(): string {
   return happened.splice(0).join(' ');
 }
 
-test('who never leads has no duties', async () => {
+test('a server that never leads runs no duties', async () => {
   await leadership.start();
   leadership.enqueue('m');
   await clock.advance(2 * reconcileIntervalMs);
@@ -84,8 +84,8 @@ test('who never leads has no duties', async () => {
   expect(taken()).toBe('');
 });
 
-describe('a reign', () => {
-  test('begins with a barrier, then the duties, then all members', async () => {
+describe('the leader loop', () => {
+  test('writes a barrier, starts the duties and then reconciles all members', async () => {
     let pass: () => void = () => undefined;
     behaviour.barrier = () => new Promise((resolve) => (pass = resolve));
     await leadership.start();
@@ -101,7 +101,7 @@ describe('a reign', () => {
     expect(leadership.isReady).toBe(false);
   });
 
-  test('looks at members as gossip tells of them, and at all of them every minute', async () => {
+  test('reconciles members on gossip events, and all members every minute', async () => {
     await leadership.start();
     lead(true);
     await clock.advance(10);
@@ -114,7 +114,7 @@ describe('a reign', () => {
     expect(taken()).toBe('all');
   });
 
-  test('is not ended by a member that cannot be reconciled', async () => {
+  test('continues after a member fails to reconcile', async () => {
     await leadership.start();
     lead(true);
     await clock.advance(10);
@@ -126,7 +126,7 @@ describe('a reign', () => {
     expect(taken()).toBe('bad good');
   });
 
-  test('keeps a limited number of members waiting', async () => {
+  test('limits the queue of pending members', async () => {
     await leadership.start();
     lead(true);
     for (let i = 0; i < 1000; i++) leadership.enqueue('m');
@@ -138,7 +138,7 @@ describe('a reign', () => {
     ).toHaveLength(256);
   });
 
-  test('ends with the leadership', async () => {
+  test('stops when leadership is lost', async () => {
     await leadership.start();
     lead(true);
     await clock.advance(10);
@@ -151,7 +151,7 @@ describe('a reign', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('takes its duties up anew after a restore', async () => {
+  test('restarts the duties after a restore', async () => {
     await leadership.start();
     lead(true);
     await clock.advance(10);
@@ -162,8 +162,8 @@ describe('a reign', () => {
   });
 });
 
-describe('duties that cannot be taken up', () => {
-  test('are handed to another server', async () => {
+describe('if the duties fail to start', () => {
+  test('leadership is transferred', async () => {
     behaviour.establish = () => Promise.reject(new Error('no'));
     behaviour.transfer = async () => {};
     await leadership.start();
@@ -172,7 +172,7 @@ describe('duties that cannot be taken up', () => {
     expect(taken()).toBe('announce establish revoke transfer');
   });
 
-  test('are tried again when there is no other', async () => {
+  test('they are retried if the transfer fails', async () => {
     behaviour.establish = async () => {
       behaviour.establish = async () => {};
       throw new Error('no');
@@ -186,8 +186,8 @@ describe('duties that cannot be taken up', () => {
   });
 });
 
-describe('one reign after the other', () => {
-  test('the next begins when nothing of the last goes on any more', async () => {
+describe('consecutive leader loops', () => {
+  test('the next loop starts only after the previous one has finished', async () => {
     let fail: (error: Error) => void = () => undefined;
     behaviour.establish = () => new Promise((_, reject) => (fail = reject));
     await leadership.start();
@@ -205,17 +205,17 @@ describe('one reign after the other', () => {
   });
 });
 
-describe('who leads from the start', () => {
+describe('a server that starts as the leader', () => {
   beforeEach(() => {
     isLeader = true;
   });
 
-  test('has its duties when the start is over', async () => {
+  test('has started its duties when start resolves', async () => {
     await leadership.start();
     expect(taken()).toBe('announce establish all');
   });
 
-  test('fails to start with duties that cannot be taken up', async () => {
+  test('fails to start if its duties fail', async () => {
     behaviour.establish = () => Promise.reject(new Error('no'));
     await expect(leadership.start()).rejects.toThrow('no');
     leadership.stop();

@@ -13,7 +13,7 @@ const never = new AbortController().signal;
 let store: StateStore;
 let lan: LanServers;
 let servers: { Suffrage: 0 | 1; ID: string; Address: string }[];
-/** What was done to the configuration. */
+/** The changes made to the Raft configuration. */
 let done: string[];
 let clock: BusyClock;
 let reconciler: MemberReconciler;
@@ -61,7 +61,7 @@ async function see(member: Member, isReaped = false): Promise<void> {
 const statusOf = (node: string) => store.nodeCheck(node, 'serfHealth')?.Status;
 
 describe('the catalog', () => {
-  test('has a client as long as it is a member', async () => {
+  test('contains a client as long as it is a member', async () => {
     await see(clientMember(1));
     expect(store.node('c1')).toMatchObject({ Address: '10.0.1.1' });
     expect(statusOf('c1')).toBe('passing');
@@ -73,14 +73,14 @@ describe('the catalog', () => {
     expect(store.node('c1')).toBeUndefined();
   });
 
-  test('has a node in the datacenter that its servers are called now', async () => {
+  test('updates a node’s datacenter after the datacenter is renamed', async () => {
     const request = { Datacenter: 'dc0', Node: 'c1', Address: '10.0.1.1' };
     store.apply(1, { type: 'Register', request });
     await see(clientMember(1));
     expect(store.node('c1')?.Datacenter).toBe('dc1');
   });
 
-  test('forgets a member that gossip forgot, whatever became of it', async () => {
+  test('drops a reaped member regardless of its status', async () => {
     await see(clientMember(1, { Status: memberStatus.alive }));
     await see(clientMember(1, { Status: memberStatus.failed }), true);
     expect(store.node('c1')).toBeUndefined();
@@ -88,16 +88,16 @@ describe('the catalog', () => {
 
   test.each([
     ['of another datacenter', clientMember(1, { datacenter: 'dc2' })],
-    ['servers of another datacenter', serverMember(9, { datacenter: 'dc2' })],
-    ['servers of a segment', serverMember(9, { tags: { segment: 'alpha' } })],
+    ['that are servers of another datacenter', serverMember(9, { datacenter: 'dc2' })],
+    ['that are servers of a segment', serverMember(9, { tags: { segment: 'alpha' } })],
     ['with another role', { ...clientMember(1), Tags: { role: 'cook', dc: 'dc1' } }],
-  ])('does not have members %s', async (_, member) => {
+  ])('ignores members %s', async (_, member) => {
     await see(member);
     expect(store.nodes().result).toEqual([]);
     expect(done).toEqual([]);
   });
 
-  test('is brought in line as a whole, nodes that nobody knows any more included', async () => {
+  test('drops former members and keeps external nodes in a full reconciliation', async () => {
     await see(clientMember(1));
     await see(clientMember(2));
     store.apply(store.lastIndex + 1, {
@@ -111,11 +111,11 @@ describe('the catalog', () => {
     expect(store.lastIndex).toBe(lastIndex);
   });
 
-  describe('of many nodes', () => {
-    /** Makes some pieces of work, by the clock of the test. */
+  describe('with many nodes', () => {
+    /** Enough nodes to need several time slices on the test's clock. */
     const many = 3000;
 
-    test('lets others have their turn', async () => {
+    test('is scanned in time slices', async () => {
       for (let at = 0; at < many; at++) {
         const request = { Datacenter: 'dc1', Node: `n${at}`, Address: '192.0.2.1' };
         store.apply(at + 1, { type: 'Register', request });
@@ -125,7 +125,7 @@ describe('the catalog', () => {
       expect(store.nodes().result).toHaveLength(many);
     });
 
-    test('lets others have their turn when they are members', async () => {
+    test('is reconciled in time slices if the nodes are members', async () => {
       const members = Array.from({ length: many }, (_, at) => clientMember(at));
       await reconciler.all(() => members, never);
       const before = clock.turns;
@@ -133,7 +133,7 @@ describe('the catalog', () => {
       expect(clock.turns - before).toBeGreaterThan(3);
     });
 
-    test('keeps one that comes back meanwhile', async () => {
+    test('keeps a node that rejoins during the reconciliation', async () => {
       await see(clientMember(1));
       await see(clientMember(2));
       const looks = [[], [clientMember(1)]];
@@ -142,7 +142,7 @@ describe('the catalog', () => {
     });
   });
 
-  test('one bad member does not keep the others out', async () => {
+  test('is updated for the other members if one member fails', async () => {
     await see(serverMember(2));
     const thief: Member = { ...clientMember(7), Name: 'thief', Tags: { ...clientMember(7).Tags, id: 'no uuid' } };
     await reconciler.all(() => [serverMember(2), thief, clientMember(3)], never);
@@ -150,27 +150,27 @@ describe('the catalog', () => {
   });
 });
 
-describe('the configuration', () => {
-  test('stays when a known server is seen', async () => {
+describe('the Raft configuration', () => {
+  test('is unchanged by an event for an existing server', async () => {
     for (const number of [1, 2, 3]) await see(serverMember(number));
     expect(done).toEqual([]);
     expect(store.serviceHealth('consul').result).toHaveLength(3);
   });
 
-  test('takes a new server that does not vote yet', async () => {
+  test('adds a new server as a non-voter', async () => {
     await see(serverMember(4));
     expect(done).toEqual([`nonvoter ${idOf(4)} 10.0.0.4:8300`]);
     expect(added).toBe(1);
   });
 
-  test('lets a new server vote at once while there are old ones', async () => {
+  test('adds a new server as a voter while any server uses an old Raft version', async () => {
     await see(serverMember(2, { tags: { raft_vsn: '2' } }));
     done = [];
     await see(serverMember(4));
     expect(done).toEqual([`voter ${idOf(4)} 10.0.0.4:8300`]);
   });
 
-  test('knows an old server by its address', async () => {
+  test('uses the address as the ID of a server with an old Raft version', async () => {
     await see(serverMember(4, { tags: { raft_vsn: '2' } }));
     expect(done).toEqual(['voter 10.0.0.4:8300 10.0.0.4:8300']);
   });
@@ -182,39 +182,39 @@ describe('the configuration', () => {
       [`remove ${idOf(2)}`, `nonvoter ${idOf(2)} 10.0.9.2:8300`],
     ],
     [
-      'with another id',
+      'with another ID',
       serverMember(2, { nodeId: idOf(7) }),
       [`remove ${idOf(2)}`, `nonvoter ${idOf(7)} 10.0.0.2:8300`],
     ],
-  ])('takes a server that comes back %s in its own place', async (_, member, expected) => {
+  ])('replaces the entry of a server that returns %s', async (_, member, expected) => {
     await see(member);
     expect(done).toEqual(expected);
   });
 
-  test('has one server in bootstrap mode', async () => {
+  test('does not add a second server in bootstrap mode', async () => {
     await see(serverMember(1, { bootstrap: true }));
     await see(serverMember(4, { bootstrap: true }));
     expect(done).toEqual([]);
   });
 
-  test('is left alone by a small cluster’s own leader', async () => {
+  test('keeps the leader’s own entry in a small cluster', async () => {
     servers = [configured(1, { ID: 'earlier' }), configured(2)];
     await see(serverMember(1));
     expect(done).toEqual([]);
   });
 
   test.each([
-    ['that left', serverMember(2, { Status: memberStatus.left }), false, [`remove ${idOf(2)}`]],
-    ['that was forgotten', serverMember(2, { Status: memberStatus.failed }), true, [`remove ${idOf(2)}`]],
-    ['that failed', serverMember(2, { Status: memberStatus.failed }), false, []],
-    ['that left and was none of them', serverMember(9, { Status: memberStatus.left }), false, []],
-    ['that is the leader itself', serverMember(1, { Status: memberStatus.left }), false, []],
-  ])('a server %s', async (_, member, isReaped, expected) => {
+    ['removes a server that left', serverMember(2, { Status: memberStatus.left }), false, [`remove ${idOf(2)}`]],
+    ['removes a server that was reaped', serverMember(2, { Status: memberStatus.failed }), true, [`remove ${idOf(2)}`]],
+    ['keeps a server that failed', serverMember(2, { Status: memberStatus.failed }), false, []],
+    ['ignores a server that left and was not a peer', serverMember(9, { Status: memberStatus.left }), false, []],
+    ['keeps the leader itself when it leaves', serverMember(1, { Status: memberStatus.left }), false, []],
+  ])('%s', async (_, member, isReaped, expected) => {
     await see(member, isReaped);
     expect(done).toEqual(expected);
   });
 
-  test('loses a server that only the catalog remembers', async () => {
+  test('removes a server that remains only in the catalog', async () => {
     await see(serverMember(2));
     lan.forget('s2');
     await reconciler.all(() => [serverMember(1)], never);

@@ -20,7 +20,7 @@ import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const address = '10.0.0.1:8300';
 const id = '01000000-0000-4000-8000-000000000001';
-/** Names of what was measured, with the value of their label. */
+/** The names of the recorded metrics, with their label values. */
 let measured: string[];
 const metrics: Metrics = {
   count: (name) => void measured.push(name.join('.')),
@@ -85,24 +85,24 @@ const propose = (key: string, Value: Uint8Array, Op: KVSRequest['Op'] = 'set', m
 const put = (...write: Parameters<typeof propose>) => within(propose(...write));
 const valueOf = (key: string) => store.kvGet(byteStringFromUtf8(key)).result?.[0]?.Value;
 
-describe('before the first configuration', () => {
-  test('nobody takes part, and nothing is taken', async () => {
+describe('before the bootstrap', () => {
+  test('the log has no peers and rejects proposals', async () => {
     expect(log).toMatchObject({ isLeader: false, leaderAddress: '', peers: [], lastIndex: 0 });
     await expect(put('k', Buffer.from('v'))).rejects.toThrow(new CallError('No cluster leader'));
   });
 });
 
-describe('a log that leads', () => {
+describe('the leader’s log', () => {
   beforeEach(lead);
 
-  test('applies a command and gives its result', async () => {
+  test('applies a command and returns its result', async () => {
     expect(await put('k', Buffer.from('v'))).toBe(null);
     expect(await put('k', Buffer.from('w'), 'cas', { ModifyIndex: 0 })).toBe(false);
     expect(Buffer.from(valueOf('k')!).toString()).toBe('v');
     expect(log).toMatchObject({ leaderAddress: address, peers: [address], lastContactNs: 0 });
   });
 
-  test('measures what it does', async () => {
+  test('records metrics', async () => {
     await put('k', Buffer.from('v'));
     await within(log.barrier());
     await within(log.verifyLeader());
@@ -118,20 +118,20 @@ describe('a log that leads', () => {
     ]);
   });
 
-  test('throws the failure of a command', async () => {
+  test('throws the error of a failed command', async () => {
     const session = '02000000-0000-4000-8000-000000000002';
     await expect(put('k', Buffer.from('v'), 'lock', { Session: session })).rejects.toThrow(
       new CallError(`invalid session "${session}"`),
     );
   });
 
-  test.each([1, 524_288, 524_289, 3 * 524_288 + 7])('carries a value of %i bytes', async (bytes) => {
+  test.each([1, 524_288, 524_289, 3 * 524_288 + 7])('stores a value of %i bytes', async (bytes) => {
     const value = Buffer.alloc(bytes, 'x');
     await put('large', value);
     expect(value.equals(valueOf('large')!)).toBe(true);
   });
 
-  test('proposals of one caller are applied in their order', async () => {
+  test('applies the proposals of one caller in order', async () => {
     const values = Array.from({ length: 20 }, (_, i) => String(i));
     const applied: string[] = [];
     await within(Promise.all(values.map((value) => propose('k', Buffer.from(value)).then(() => applied.push(value)))));
@@ -139,7 +139,7 @@ describe('a log that leads', () => {
     expect(Buffer.from(valueOf('k')!).toString()).toBe('19');
   });
 
-  test('saves what was acknowledged, also twice without anything in between', async () => {
+  test('saves a snapshot of acknowledged writes, even twice in a row', async () => {
     await put('k', Buffer.from('v'));
     const first = await within(log.save());
     const second = await within(log.save());
@@ -150,7 +150,7 @@ describe('a log that leads', () => {
     expect(second.meta.Configuration.Servers).toMatchObject([{ ID: id }]);
   });
 
-  test('goes back to what was saved, and on from there', async () => {
+  test('restores a snapshot and accepts further writes', async () => {
     await put('k', Buffer.from('before'));
     const saved = await within(log.save());
     await put('k', Buffer.from('after'));
@@ -164,11 +164,11 @@ describe('a log that leads', () => {
     expect(Buffer.from(valueOf('k')!).toString()).toBe('again');
   });
 
-  test('keeps its last voter', async () => {
+  test('does not remove its last voter', async () => {
     await expect(within(log.removeServer(id))).rejects.toThrow('need at least one voter in configuration');
   });
 
-  test('is refused when the node has stopped', async () => {
+  test('rejects proposals after the node has stopped', async () => {
     await within(node.close());
     await expect(put('k', Buffer.from('v'))).rejects.toBeInstanceOf(CallError);
   });

@@ -24,7 +24,7 @@ test.each([
   expect(reasonOf(new CallError(message), { datacenter: 'main', replicationToken: 'a' })).toBe(reason);
 });
 
-test('a token that is not set is named, not its rights', () => {
+test('the error reports a missing token instead of missing permissions', () => {
   const reason = reasonOf(new CallError('Permission denied'), { datacenter: 'main', replicationToken: '' });
   expect(reason).toBe('main asks for a token: set acl.tokens.replication');
 });

@@ -47,7 +47,9 @@ async function tokenFor(key: string): Promise<string> {
   return (await main.call('ACL.TokenSet', { Token: master, Create: true, ACLToken })).SecretID;
 }
 
-/** Whether a write is allowed; time goes on meanwhile, as nobody may be there to ask. */
+/**
+ * Returns whether a write is allowed. It advances the clock, because the request to the primary may have to time out.
+ */
 async function may(at: Datacenter, Token: string, Key: string): Promise<boolean> {
   const writing = at.call('KVS.Apply', { Token, Op: 'set', DirEnt: { Key } }).then(
     () => true,
@@ -57,8 +59,8 @@ async function may(at: Datacenter, Token: string, Key: string): Promise<boolean>
   return await writing;
 }
 
-describe('a datacenter without copies of tokens', () => {
-  test('has them from the primary, as they are there', async () => {
+describe('a datacenter without token replication', () => {
+  test('resolves tokens through the primary and notices deletions', async () => {
     const branch = await addBranch('extend-cache', false);
     const token = await tokenFor('a');
     expect(await may(branch, token, 'a')).toBe(true);
@@ -76,7 +78,7 @@ describe('a datacenter without copies of tokens', () => {
     ['async-cache', { seen: true, unseen: false }],
     ['deny', { seen: false, unseen: false }],
     ['allow', { seen: true, unseen: true }],
-  ] as const)('does what %s says while the primary is away for hours', async (downPolicy, allowed) => {
+  ] as const)('applies the down policy %s while the primary is unreachable for hours', async (downPolicy, allowed) => {
     const branch = await addBranch(downPolicy, false);
     const [seen, unseen] = [await tokenFor('a'), await tokenFor('b')];
     expect(await may(branch, seen, 'a')).toBe(true);
@@ -95,7 +97,7 @@ describe('a datacenter without copies of tokens', () => {
 
 const listing = { ...allTokens, Token: master };
 
-test('with copies every token goes on working for hours, and local ones can be made', async () => {
+test('with token replication, tokens keep working and local tokens can be created during a long outage', async () => {
   const branch = await addBranch('deny', true);
   const unseen = await tokenFor('a');
   await all.clock.advance(5 * second);
@@ -111,7 +113,7 @@ test('with copies every token goes on working for hours, and local ones can be m
   expect(await may(main, local.SecretID, 'a')).toBe(false);
 });
 
-test('who writes what is kept in the primary hears that it is away, and what that means', async () => {
+test('a forwarded write reports that the primary is unreachable and whether the write may have been applied', async () => {
   const branch = await addBranch('extend-cache', true);
   const Policy = { ...emptyPolicy, Name: 'new' };
   const write = () => branch.call('ACL.PolicySet', { Token: master, Policy });
@@ -161,7 +163,7 @@ describe('a login', () => {
       Auth: { AuthMethod: 'jwt', BearerToken: proof(), Meta: null },
     });
 
-  test('by a method of the primary gives a token that is good everywhere until its time is over', async () => {
+  test('with the primary’s auth method creates a global token that is valid until it expires', async () => {
     const branch = await addBranch('extend-cache', true);
     await prepare(main, 'global');
     const token = await logIn('main', branch);
@@ -172,7 +174,7 @@ describe('a login', () => {
     await expect(branch.server.resolveToken(token.SecretID)).rejects.toThrow('ACL not found');
   });
 
-  test('by an own method gives one of this datacenter, also while the primary is away', async () => {
+  test('with a local auth method creates a local token, even while the primary is unreachable', async () => {
     const branch = await addBranch('extend-cache', true);
     await prepare(branch, 'local');
     all.away.add('main');

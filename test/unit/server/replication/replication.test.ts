@@ -50,7 +50,7 @@ const intend = (SourceName: string, DestinationName: string): Promise<string> =>
     Intention: { SourceName, DestinationName, Action: 'deny' },
   });
 
-/** What both datacenters share, without the indexes that each counts itself. */
+/** Returns the replicated data without the indexes, which are specific to each datacenter. */
 function shared({ store }: Datacenter): object {
   const { policies, roles, tokens } = store.acl.snapshot();
   const all = {
@@ -65,7 +65,7 @@ function shared({ store }: Datacenter): object {
   return JSON.parse(text) as object;
 }
 
-test('many tokens come over in commands that are quickly applied', async () => {
+test('many tokens are replicated in small commands', async () => {
   const apply = vi.spyOn(branch.store, 'apply');
   const Tokens = Array.from({ length: 600 }, (_, number) => {
     const end = String(number).padStart(12, '0');
@@ -78,7 +78,7 @@ test('many tokens come over in commands that are quickly applied', async () => {
   expect(shared(branch)).toEqual(shared(main));
 });
 
-test('names of many policies are compared in turns', async () => {
+test('the names of many policies are compared in time slices', async () => {
   const Policies = Array.from({ length: 600 }, (_, number) => {
     const end = String(number).padStart(12, '0');
     return { ...emptyPolicy, ID: `a0000000-0000-4000-8000-${end}`, Name: `p${number}` };
@@ -102,7 +102,7 @@ test('names of many policies are compared in turns', async () => {
   expect(shared(branch)).toEqual(shared(main));
 });
 
-test('everything comes over: what there was, what changes, what goes', async () => {
+test('existing records, updates and deletions are all replicated', async () => {
   expect(shared(branch)).toEqual(shared(main));
   const policy = await setPolicy('p', 'key_prefix "" { policy = "read" }');
   const role = await main.call('ACL.RoleSet', {
@@ -134,14 +134,14 @@ test('everything comes over: what there was, what changes, what goes', async () 
   expect(lines.filter((line) => /^(INFO|WARN|ERROR) .*replic/.test(line))).toHaveLength(1);
 });
 
-test('when nothing has changed nothing is written', async () => {
+test('nothing is written if nothing has changed', async () => {
   await setToken({ Description: 'x' });
   await intend('a', 'b');
   const Entry = { Kind: 'service-resolver', Name: 'web', ConnectTimeout: 5e9 } as const;
   await main.call('ConfigEntry.Apply', { ...asMaster, Op: 'upsert', Entry });
   await all.clock.advance(10 * second);
   const before = branch.store.lastIndex;
-  // A new leader compares everything.
+  // An outage forces a full comparison, as a leader change does.
   all.away.add('main');
   await all.clock.advance(700 * second);
   all.away.delete('main');
@@ -150,8 +150,8 @@ test('when nothing has changed nothing is written', async () => {
   expect(branch.store.lastIndex).toBe(before);
 });
 
-describe('names and ends that were exchanged', () => {
-  test('between policies', async () => {
+describe('unique keys that move between records are replicated', () => {
+  test('for swapped policy names', async () => {
     const a = await setPolicy('a', '');
     const b = await setPolicy('b', '');
     await all.clock.advance(5 * second);
@@ -165,7 +165,7 @@ describe('names and ends that were exchanged', () => {
     expect(shared(branch)).toEqual(shared(main));
   });
 
-  test('between intentions, one of them new', async () => {
+  test('for an intention that is recreated with the same source and destination', async () => {
     const a = await intend('a', 'x');
     await intend('b', 'x');
     await all.clock.advance(5 * second);
@@ -176,7 +176,7 @@ describe('names and ends that were exchanged', () => {
   });
 });
 
-test('config entries that need each other come in an order that fits', async () => {
+test('config entries are replicated in dependency order', async () => {
   const apply = (Entry: object): Promise<boolean> =>
     main.call('ConfigEntry.Apply', { ...asMaster, Op: 'upsert', Entry: Entry as never });
   all.away.add('main');
@@ -238,8 +238,8 @@ describe('tokens that are created again while the link is down', () => {
   });
 });
 
-describe('nothing is deleted', () => {
-  test('because the token may not see it any more', async () => {
+describe('records are not deleted', () => {
+  test('when the replication token can no longer read them', async () => {
     const change = async (Name: string): Promise<void> => {
       const Entry = { Kind: 'service-defaults', Name, Protocol: 'http' } as const;
       await main.call('ConfigEntry.Apply', { ...asMaster, Op: 'upsert', Entry });
@@ -249,7 +249,7 @@ describe('nothing is deleted', () => {
     await change('web');
     const policy = await setPolicy('narrow', 'acl = "write" operator = "write"');
     replicationToken = (await setToken({ Policies: [{ ID: policy.ID, Name: '' }] })).SecretID;
-    // The question that waits was asked with the former token.
+    // The pending blocking query still uses the previous token.
     await change('api');
     await change('cli');
     await all.clock.advance(200 * second);
@@ -259,7 +259,7 @@ describe('nothing is deleted', () => {
   });
 });
 
-test('/v1/acl/replication tells how it stands', async () => {
+test('/v1/acl/replication reports the replication status', async () => {
   const status = () => branch.call('ACL.ReplicationStatus', {});
   expect(await status()).toMatchObject({
     Enabled: true,

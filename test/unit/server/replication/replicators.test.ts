@@ -15,7 +15,7 @@ let follow: Followed['follow'];
 let contact: (signal: AbortSignal) => Promise<void>;
 let followers: Followers;
 let token: string;
-/** When a round began, s, and after which index. */
+/** The start time of each round in seconds, and the index that it continued from. */
 let rounds: (readonly [number, number])[];
 beforeEach(() => {
   clock = new VirtualClock();
@@ -44,7 +44,7 @@ beforeEach(() => {
   });
 });
 
-test('each round begins where the last one ended, and a busy primary is asked once a second', async () => {
+test('each round continues from the previous index, and a busy primary is queried once per second', async () => {
   follow = (after) => Promise.resolve(after + 1);
   followers.start();
   await clock.advance(10 * second);
@@ -54,7 +54,7 @@ test('each round begins where the last one ended, and a busy primary is asked on
   expect(lines).toEqual(['INFO replicating from the primary datacenter datacenter=main what=policies']);
 });
 
-test('a primary that is away is asked less and less often, from the start, and it is told twice', async () => {
+test('failed rounds restart from index 0 with backoff, and only the failure and the recovery are logged', async () => {
   let isAway = true;
   follow = (after, signal) =>
     isAway ? Promise.reject(new Error('no route')) : sleep(clock, 100 * second, signal).then(() => after + 1);
@@ -71,7 +71,7 @@ test('a primary that is away is asked less and less often, from the start, and i
   ]);
 });
 
-test('what waits for news is up to date for as long as the primary answers other questions', async () => {
+test('a waiting replicator counts as up to date while probes of the primary succeed', async () => {
   const told = () =>
     followers.states.map(({ LastSuccess, Error }) => [(clock.wallMs() - Date.parse(LastSuccess)) / second, Error]);
   follow = (after, signal) => (after === 0 ? Promise.resolve(1) : sleep(clock, 300 * second, signal).then(() => 1));
@@ -86,7 +86,7 @@ test('what waits for news is up to date for as long as the primary answers other
   contact = () => Promise.resolve();
   await clock.advance(4 * second);
   expect(told()[0]![1]).toBe('');
-  // What is known to fail needs no more questions.
+  // Probing stops while all replicators are failing.
   let asked = 0;
   contact = () => Promise.resolve(void asked++);
   follow = () => Promise.reject(new Error('no route'));
@@ -97,7 +97,7 @@ test('what waits for news is up to date for as long as the primary answers other
   expect(told()[0]![0]).toBeGreaterThan(3600);
 });
 
-test('another token is tried at once', async () => {
+test('a new token is tried without waiting for the backoff', async () => {
   follow = (after, signal) =>
     token === 'right' ? sleep(clock, 300 * second, signal).then(() => after + 1) : Promise.reject(new Error('refused'));
   followers.start();
@@ -108,7 +108,7 @@ test('another token is tried at once', async () => {
   expect(rounds.length).toBe(before + 1);
 });
 
-test('what fails for one reason is one line, and one when it works again', async () => {
+test('failures with the same cause share one log line, and so do recoveries', async () => {
   let isAway = true;
   const failsLike = (what: string, reason: string): Followed => ({
     what,
@@ -138,7 +138,7 @@ test('what fails for one reason is one line, and one when it works again', async
   expect(recording.lines.slice(3).join()).toMatch(/^INFO replicating [a-z, ]+ again datacenter=main/);
 });
 
-test('a primary that gossip finds again is asked soon, however long it was away', async () => {
+test('replication resumes quickly when gossip rediscovers the primary after a long outage', async () => {
   let isKnown = false;
   follow = (_, signal) =>
     isKnown
@@ -152,7 +152,7 @@ test('a primary that gossip finds again is asked soon, however long it was away'
   expect(rounds.length).toBe(before + 1);
 });
 
-test('ends at once with the leadership, and begins anew with the next one', async () => {
+test('replication stops when leadership is lost and restarts from index 0', async () => {
   let ended = false;
   follow = (after, signal) =>
     sleep(clock, 300 * second, signal).then(
@@ -174,7 +174,7 @@ test('ends at once with the leadership, and begins anew with the next one', asyn
   expect(rounds.at(-1)?.[1]).toBe(0);
 });
 
-test('tells how old what it keeps is, while it leads', async () => {
+test('the leader reports the last success and the error of each replicator', async () => {
   expect(followers.states).toEqual([]);
   let isAway = false;
   follow = (after, signal) => {

@@ -48,20 +48,20 @@ describe('a login with a JWT', () => {
   test.each([
     ['ES256', es256],
     ['RS256', rs256],
-  ] as const)('is good when signed with %s by a known key', async (_, make) => {
+  ] as const)('succeeds when the token is signed with %s by a trusted key', async (_, make) => {
     expect(await validator.validate(make({ ...good, deep: { er: 7 } }), nowMs)).toEqual({
       selectable: { value: { app: 'web', deep: '7' }, list: { groups: ['ops'] } },
       variables: { 'value.app': 'web', 'value.deep': '7' },
     });
   });
 
-  test('shows selectors only the claims that the token has, and names every mapped one', async () => {
+  test('gives selectors only the claims that are present, and bind names every mapped claim', async () => {
     expect(validator.variables).toEqual(['value.app', 'value.deep']);
     const { app: _, groups: __, ...rest } = good;
     for (const claims of [rest, { ...rest, app: null, groups: null }]) {
       const identity = await validator.validate(es256(claims), nowMs);
       expect(identity.variables).toEqual({ 'value.app': '', 'value.deep': '' });
-      // As Nomad tells its services from its tasks.
+      // Nomad uses such selectors to distinguish services from tasks.
       const matches = (selector: string): boolean => compileFilter(selector, validator.fields)(identity.selectable);
       expect(['"app" in value', '"app" not in value', 'value.app == ""', 'list is empty'].map(matches)).toEqual([
         false,
@@ -76,28 +76,28 @@ describe('a login with a JWT', () => {
   const unknown = 'no known key successfully validated the token signature';
   const threeParts = 'error parsing token: square/go-jose: compact JWS format must have three parts';
   test.each([
-    ['nothing', '', 'missing jwt'],
-    ['junk', 'junk', threeParts],
-    ['two parts', 'a.b', threeParts],
-    ['parts that are no base64', 'a.b.c', 'error parsing token: illegal base64 data at input byte 0'],
-    ['letters from elsewhere', 'e30.eé.e30', 'error parsing token: illegal base64 data at input byte 1'],
+    ['an empty token', '', 'missing jwt'],
+    ['a string that is not a JWT', 'junk', threeParts],
+    ['a token with two parts', 'a.b', threeParts],
+    ['parts that are not base64', 'a.b.c', 'error parsing token: illegal base64 data at input byte 0'],
+    ['non-ASCII characters', 'e30.eé.e30', 'error parsing token: illegal base64 data at input byte 1'],
     [
-      'a header that is no JSON',
+      'a header that is not JSON',
       `${Buffer.from('x').toString('base64url')}.e30.e30`,
       "error parsing token: invalid character 'x' looking for beginning of value",
     ],
     ['empty parts', '..', unknown],
-    ['an algorithm that is no text', `${part({ alg: { toString: 1 } })}.${part(good)}.AAAA`, unknown],
+    ['an algorithm that is not a string', `${part({ alg: { toString: 1 } })}.${part(good)}.AAAA`, unknown],
     ['an unsigned token', `${part({ alg: 'none' })}.${part(good)}.`, unknown],
     [
       'the public key used as a shared secret',
       token(good, 'HS256', (data) => createHmac('sha256', pemOf(rsa.publicKey)).update(data).digest()),
       unknown,
     ],
-    ['a stranger’s signature', es256(good, {}, stranger.privateKey), unknown],
-    ['claims that were changed', es256(good).replace(/\.[^.]+\./, `.${part({ ...good, app: 'root' })}.`), unknown],
-    ['times that are no numbers', es256({ ...good, exp: 'x' }), unknown],
-    ['what must be understood and is not', es256(good, { crit: ['x'], x: 1 }), unknown],
+    ['a signature by an untrusted key', es256(good, {}, stranger.privateKey), unknown],
+    ['modified claims', es256(good).replace(/\.[^.]+\./, `.${part({ ...good, app: 'root' })}.`), unknown],
+    ['time claims that are not numbers', es256({ ...good, exp: 'x' }), unknown],
+    ['an unknown critical header', es256(good, { crit: ['x'], x: 1 }), unknown],
     ['another issuer', es256({ ...good, iss: 'you' }), `${invalid}invalid issuer claim (iss)`],
     [
       'another audience',
@@ -105,34 +105,34 @@ describe('a login with a JWT', () => {
       'error validating claims: aud claim does not match any bound audience',
     ],
     ['an expired token', es256({ ...good, exp: now - 61 }), `${invalid}token is expired (exp)`],
-    ['a token of tomorrow', es256({ ...good, nbf: now + 61 }), `${invalid}token not valid yet (nbf)`],
-    ['a token without times', es256({ iss: 'me', aud: 'us' }), 'no issue time, notbefore, or expiration time'],
+    ['a token that is not valid yet', es256({ ...good, nbf: now + 61 }), `${invalid}token not valid yet (nbf)`],
+    ['a token without time claims', es256({ iss: 'me', aud: 'us' }), 'no issue time, notbefore, or expiration time'],
     [
-      'a claim that is no text',
+      'a claim that is not a scalar',
       es256({ ...good, app: { a: 1 } }),
       "error converting claim 'app' to string from unknown type map[string]interface {}",
     ],
     [
-      'a list that has something else in it',
+      'a list claim that contains an object',
       es256({ ...good, groups: [{}] }),
       'value map[] in "groups" list claim could not be parsed as string',
     ],
     [
-      'a list in a list',
+      'a nested list claim',
       es256({ ...good, groups: [[{ toString: 1 }]] }),
       'value [{"toString":1}] in "groups" list claim could not be parsed as string',
     ],
-  ])('is refused for %s', async (_, bearer, text) => {
+  ])('is rejected for %s', async (_, bearer, text) => {
     await expect(validator.validate(bearer, nowMs)).rejects.toThrow(text);
   });
 
-  test('a token without an end ends by itself', async () => {
+  test('a token without exp expires after the leeway', async () => {
     const { exp: _, ...endless } = good;
     expect(await validator.validate(es256(endless), nowMs)).toBeDefined();
     await expect(validator.validate(es256(endless), nowMs + 220_000)).rejects.toThrow(/expired/);
   });
 
-  test('only the algorithms that are named will do', async () => {
+  test('only the configured algorithms are accepted', async () => {
     const only = jwtValidator({ ...config, JWTSupportedAlgs: ['RS256'] }, alone);
     await expect(only.validate(es256(good), nowMs)).rejects.toThrow(unknown);
     expect(await only.validate(rs256(good), nowMs)).toBeDefined();
@@ -174,18 +174,18 @@ describe('a login with a JWT', () => {
       { ...config, ClockSkewLeeway: 'abc' },
       `${decoding}cannot parse 'ClockSkewLeeway' as int: strconv.ParseInt: parsing "abc": invalid syntax`,
     ],
-  ])('a configuration %#  is refused', (bad, text) => {
+  ])('invalid configuration %# is rejected', (bad, text) => {
     expect(() => jwtValidator(bad, alone)).toThrow(`Invalid Auth Method: ${text}`);
   });
 
-  test('names of settings stand in any case, and one text for a list of it', async () => {
+  test('setting names are case-insensitive, and a string is accepted as a list', async () => {
     const { JWTValidationPubKeys, BoundAudiences: _, ...rest } = config;
     const free = { ...rest, jwtvalidationpubkeys: JWTValidationPubKeys, BoundAudiences: 'us' };
     expect(await jwtValidator(free, alone).validate(es256(good), nowMs)).toBeDefined();
   });
 });
 
-/** A web server of whom it is known what it was asked. */
+/** A fake identity provider that records its requests. */
 class Issuer {
   readonly asked: string[] = [];
   readonly authorities: (string | undefined)[] = [];
@@ -208,7 +208,7 @@ class Issuer {
   }
 }
 
-describe('keys at a URL', () => {
+describe('keys from a JWKS URL', () => {
   const url = 'https://issuer.example/keys';
   const claims = { ClaimMappings: { app: 'app' }, BoundAudiences: ['us'] };
   const set = () => {
@@ -218,20 +218,20 @@ describe('keys at a URL', () => {
   };
   const unverified = 'error verifying token: failed to verify id token signature';
 
-  test('are fetched for the first login, and used for those that follow', async () => {
+  test('are fetched on the first login and cached', async () => {
     const { issuer, validator } = set();
     expect(await validator.validate(es256(good), nowMs)).toMatchObject({ variables: { 'value.app': 'web' } });
     expect(await validator.validate(rs256(good, { kid: 'r' }), nowMs)).toBeDefined();
     expect(issuer.asked).toEqual([url]);
   });
 
-  test('count by their names where the token gives one', async () => {
+  test('are selected by key ID if the token has one', async () => {
     const { validator } = set();
     expect(await validator.validate(es256(good, { kid: 'e' }), nowMs)).toBeDefined();
     await expect(validator.validate(es256(good, { kid: 'r' }), nowMs)).rejects.toThrow(unverified);
   });
 
-  test('that are too weak to prove anything are named, not just passed over', async () => {
+  test('cause a specific error if they are too weak', async () => {
     const weak = generateKeyPairSync('rsa', { modulusLength: 1024 });
     const { issuer, validator } = set();
     issuer.keysAt(url, ['w', weak.publicKey]);
@@ -241,7 +241,7 @@ describe('keys at a URL', () => {
     );
   });
 
-  test('that have changed are fetched again, but not for every bad token', async () => {
+  test('are fetched again after a rotation, but not for every invalid token', async () => {
     const { issuer, validator } = set();
     await validator.validate(es256(good), nowMs);
     issuer.keysAt(url, ['s', stranger.publicKey]);
@@ -256,7 +256,7 @@ describe('keys at a URL', () => {
     expect(issuer.asked).toHaveLength(2);
   });
 
-  test('are fetched once for logins at the same time, and again when they are old', async () => {
+  test('are fetched once for concurrent logins, and again when the cache expires', async () => {
     const { issuer, validator } = set();
     await Promise.all([es256(good), rs256(good), es256(good)].map((bearer) => validator.validate(bearer, nowMs)));
     expect(issuer.asked).toHaveLength(1);
@@ -265,7 +265,7 @@ describe('keys at a URL', () => {
     expect(issuer.asked).toHaveLength(2);
   });
 
-  test('are asked for when the method is set, and what goes wrong is told', async () => {
+  test('are fetched when the auth method is written, and errors are reported', async () => {
     const { issuer, validator } = set();
     await validator.check();
     expect(issuer.asked).toEqual([url]);
@@ -288,7 +288,7 @@ describe('keys at a URL', () => {
     );
   });
 
-  test('that do not come in time are given up', async () => {
+  test('are fetched with a timeout', async () => {
     const issuer = new Issuer();
     const silent: HttpClient = ({ signal }) =>
       new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error)));
@@ -316,7 +316,7 @@ describe('an OpenID provider', () => {
   const mine = { ...good, iss: provider };
   const before = 'error validating signature: ';
 
-  test('says where its keys are', async () => {
+  test('supplies its key URL through discovery', async () => {
     const { issuer, validator } = set();
     expect(await validator.validate(rs256(mine), nowMs)).toMatchObject({ variables: { 'value.app': 'web' } });
     expect(issuer.asked).toEqual([page, keys]);
@@ -329,42 +329,46 @@ describe('an OpenID provider', () => {
       `${before}oidc: id token issued by a different provider, expected "${provider}" got "me"`,
     ],
     [
-      'another algorithm than its own',
+      'an unsupported algorithm',
       es256(mine),
       `${before}oidc: id token signed with unsupported algorithm, expected ["RS256"] got "ES256"`,
     ],
     [
-      'an end that is past, without any leeway',
+      'a past expiry, with no leeway',
       rs256({ ...mine, exp: now - 1 }),
       `${before}oidc: token is expired (Token Expiry: 2023-11-14 22:13:19 +0000 UTC)`,
     ],
     [
-      'no end',
+      'no expiry',
       rs256({ ...mine, exp: undefined }),
       `${before}oidc: token is expired (Token Expiry: 0001-01-01 00:00:00 +0000 UTC)`,
     ],
-    ['a beginning to come', rs256({ ...mine, nbf: now + 61 }), 'before the nbf (not before) time: 2023-11-14 22:14:21'],
+    ['a future nbf time', rs256({ ...mine, nbf: now + 61 }), 'before the nbf (not before) time: 2023-11-14 22:14:21'],
     [
-      'a key of another name',
+      'the ID of another key',
       rs256(mine, { kid: 'e' }),
       `${before}failed to verify signature: failed to verify id token signature`,
     ],
-    ['junk', 'x', `${before}oidc: malformed jwt: square/go-jose: compact JWS format must have three parts`],
+    [
+      'an invalid format',
+      'x',
+      `${before}oidc: malformed jwt: square/go-jose: compact JWS format must have three parts`,
+    ],
     ['another audience', rs256({ ...mine, aud: 'x' }), 'aud claim does not match any bound audience'],
-  ])('refuses a token of %s', async (_, bearer, text) => {
+  ])('has its token rejected if the token has %s', async (_, bearer, text) => {
     await expect(set().validator.validate(bearer, nowMs)).rejects.toThrow(text);
   });
 
-  test('may say for whom its tokens are, though nobody is bound', async () => {
+  test('may set an audience even if no audiences are bound', async () => {
     expect(await set({ BoundAudiences: [] }).validator.validate(rs256(mine), nowMs)).toBeDefined();
   });
 
-  test('takes the algorithms that are named', async () => {
+  test('may use the configured algorithms', async () => {
     const { validator } = set({ JWTSupportedAlgs: ['ES256'] });
     expect(await validator.validate(es256(mine), nowMs)).toBeDefined();
   });
 
-  test('must be the one that was meant, when the method is set', async () => {
+  test('must report the configured issuer when the auth method is written', async () => {
     const { issuer, validator } = set();
     await validator.check();
     issuer.pages.set(page, JSON.stringify({ issuer: 'https://else', jwks_uri: keys }));

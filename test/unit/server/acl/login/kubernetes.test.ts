@@ -32,8 +32,8 @@ function cluster(answers: Record<string, Answer> = {}) {
   return { asked, parts: { clock: new VirtualClock(), http } };
 }
 
-describe('a login with the token of a service account', () => {
-  test('is good when the cluster says so, and whose it is can be told', async () => {
+describe('a login with a service account token', () => {
+  test('succeeds if the token review passes, and returns the account', async () => {
     const { asked, parts } = cluster();
     const validator = kubernetesValidator(good, parts);
     await validator.check();
@@ -58,7 +58,7 @@ describe('a login with the token of a service account', () => {
     });
   });
 
-  test('goes by another name when the account is annotated with it', async () => {
+  test('uses the service name from the account’s annotation', async () => {
     const annotations = { 'consul.hashicorp.com/service-name': 'shop-front' };
     const { parts } = cluster({ [account]: [200, { metadata: { annotations } }] });
     expect(await kubernetesValidator(good, parts).validate(jwt, nowMs)).toMatchObject({
@@ -67,25 +67,25 @@ describe('a login with the token of a service account', () => {
   });
 
   test.each<[string, Record<string, Answer>, string]>([
-    ['no valid token', { [review]: [201, { status: {} }] }, 'lookup failed: service account jwt not valid'],
+    ['an invalid token', { [review]: [201, { status: {} }] }, 'lookup failed: service account jwt not valid'],
     ['an error', { [review]: [201, { status: { error: 'boom' } }] }, 'lookup failed: boom'],
     [
-      'somebody else',
+      'a user that is not a service account',
       { [review]: [201, { status: { authenticated: true, user: { username: 'bob' } } }] },
       'lookup failed: unexpected username format',
     ],
-    ['that we may not ask', { [review]: [403, { message: 'it is forbidden' }] }, 'it is forbidden'],
-    ['nothing of sense', { [review]: [500, {}] }, 'the API answered 500 Text'],
+    ['that the request is forbidden', { [review]: [403, { message: 'it is forbidden' }] }, 'it is forbidden'],
+    ['status 500 without a message', { [review]: [500, {}] }, 'the API answered 500 Text'],
     [
-      'that there is no such account',
+      'that the account does not exist',
       { [account]: [404, { message: 'serviceaccounts "web" not found' }] },
       'annotation lookup failed: serviceaccounts "web" not found',
     ],
-  ])('is refused when the cluster says %s', async (_, answers, text) => {
+  ])('is rejected when the API reports %s', async (_, answers, text) => {
     await expect(kubernetesValidator(good, cluster(answers).parts).validate(jwt, nowMs)).rejects.toThrow(text);
   });
 
-  test('is refused unasked when it is no token', async () => {
+  test('is rejected without an API request if the token is malformed', async () => {
     const { asked, parts } = cluster();
     await expect(kubernetesValidator(good, parts).validate('x', nowMs)).rejects.toThrow(
       'failed to parse and validate JWT: square/go-jose: compact JWS format must have three parts',
@@ -93,7 +93,7 @@ describe('a login with the token of a service account', () => {
     expect(asked).toEqual([]);
   });
 
-  test('is refused when the cluster cannot be reached, or does not answer in time', async () => {
+  test('is rejected if the API is unreachable or times out', async () => {
     const { clock } = cluster().parts;
     const refused: HttpClient = () => Promise.reject(new Error('dial tcp 10.0.0.1:6443: connect: connection refused'));
     await expect(kubernetesValidator(good, { clock, http: refused }).validate(jwt, nowMs)).rejects.toThrow(
@@ -122,6 +122,6 @@ test.each([
     'Config.ServiceAccountJWT is not a valid JWT: illegal base64 data at input byte 0',
   ],
   [{ ...good, Bogus: 1 }, "error decoding config: 1 error(s) decoding:\n\n* '' has invalid keys: Bogus"],
-])('the configuration %j is refused', (config, text) => {
+])('the configuration %j is rejected', (config, text) => {
   expect(() => kubernetesValidator(config, cluster().parts)).toThrow(`Invalid Auth Method: ${text}`);
 });

@@ -55,17 +55,20 @@ describe('an authorizer', () => {
   test.each([
     ['allow', true],
     ['deny', false],
-  ] as const)('default %s decides where no rule fits, never over ACLs', (defaultPolicy, expected) => {
-    const authorizer = of(defaultPolicy);
-    expect(authorizer.may('node:write', 'n')).toBe(expected);
-    expect(authorizer.maySingle('operator:write')).toBe(expected);
-    expect(authorizer.maySingle('keyring:read')).toBe(expected);
-    expect(authorizer.maySingle('acl:read')).toBe(false);
-    expect(authorizer.maySingle('acl:write')).toBe(false);
-    expect(authorizer.mayWriteKeysUnder('')).toBe(expected);
-  });
+  ] as const)(
+    'the default policy %s applies if no rule matches, but never grants acl permissions',
+    (defaultPolicy, expected) => {
+      const authorizer = of(defaultPolicy);
+      expect(authorizer.may('node:write', 'n')).toBe(expected);
+      expect(authorizer.maySingle('operator:write')).toBe(expected);
+      expect(authorizer.maySingle('keyring:read')).toBe(expected);
+      expect(authorizer.maySingle('acl:read')).toBe(false);
+      expect(authorizer.maySingle('acl:write')).toBe(false);
+      expect(authorizer.mayWriteKeysUnder('')).toBe(expected);
+    },
+  );
 
-  test('single rights: write includes read, deny wins over the default', () => {
+  test('for unnamed resources, write includes read and deny overrides the default policy', () => {
     expect(of('deny', 'acl = "write"').maySingle('acl:read')).toBe(true);
     expect(of('deny', 'acl = "read"').maySingle('acl:write')).toBe(false);
     expect(of('allow', 'operator = "deny"').maySingle('operator:read')).toBe(false);
@@ -75,7 +78,7 @@ describe('an authorizer', () => {
     ['deny', 'write'],
     ['write', 'list'],
     ['list', 'read'],
-  ] as const)('of two policies about the same, %s wins over %s, in either order', (strong, weak) => {
+  ] as const)('if two policies conflict, %s takes precedence over %s in either order', (strong, weak) => {
     const one = `key "a" { policy = "${strong}" }`;
     const other = `key "a" { policy = "${weak}" }`;
     for (const authorizer of [of('deny', one, other), of('deny', other, one)]) {
@@ -85,7 +88,7 @@ describe('an authorizer', () => {
     }
   });
 
-  test('what one policy says about intentions stands beside what another says about the service', () => {
+  test('intention access from one policy is independent of service access from another', () => {
     const authorizer = of(
       'deny',
       'service "a" { policy = "deny" }',
@@ -95,7 +98,7 @@ describe('an authorizer', () => {
     expect(authorizer.may('intention:write', 'a')).toBe(true);
   });
 
-  test('intentions of all services: any right reads them, only the right over all writes them', () => {
+  test('wildcard intentions are readable with access to any service and writable only with access to all', () => {
     expect(of('deny', 'service "a" { policy = "read" }').may('intention:read', '*')).toBe(true);
     expect(of('deny', 'service "a" { policy = "read" intentions = "write" }').may('intention:write', '*')).toBe(false);
     const all = 'service_prefix "" { policy = "read" intentions = "write" }';
@@ -112,11 +115,11 @@ describe('an authorizer', () => {
     ['key_prefix "a/" { policy = "write" } key_prefix "a/x" { policy = "read" }', 'a/', false],
     ['key_prefix "a/" { policy = "write" } key "a/x" { policy = "write" }', 'a/', true],
     ['key "a/" { policy = "write" }', 'a/', false],
-  ])('%s: deleting everything under %s: %s', (text, prefix, expected) => {
+  ])('with the rules %s, a recursive delete of %s is allowed: %s', (text, prefix, expected) => {
     expect(of('deny', text).mayWriteKeysUnder(prefix)).toBe(expected);
   });
 
-  test('keeps a narrowed list beside the list, and the list itself when all of it is visible', () => {
+  test('caches a filtered list, and returns the input array if every row is visible', () => {
     const authorizer = of('deny', 'node "a" { policy = "read" }');
     const rows = ['a', 'b'];
     const visible = (name: string): boolean => authorizer.may('node:read', name);
@@ -134,7 +137,7 @@ describe('an authorizer', () => {
     name,
     access,
   });
-  /** The rules that decide about a name, told the slow way. */
+  /** A naive reference implementation that finds the rules that apply to a name. */
   const deciding = (rules: readonly NameRule[], asked: string): readonly NameRule[] => {
     const exact = rules.filter((one) => one.match === 'exact' && one.name === asked);
     if (exact.length > 0) return exact;
@@ -143,7 +146,7 @@ describe('an authorizer', () => {
     return prefixes.filter((one) => one.name.length === longest);
   };
 
-  test('never grants more than its rules', () => {
+  test('grants exactly what the reference implementation grants', () => {
     fc.assert(
       fc.property(fc.array(fc.array(rule, { maxLength: 6 }), { maxLength: 3 }), name, (policies, asked) => {
         const authorizer = new Authorizer(
@@ -160,7 +163,7 @@ describe('an authorizer', () => {
     );
   });
 
-  test('deleting under a prefix is never granted where one key under it may not be written', () => {
+  test('never allows a recursive delete if a key under the prefix is not writable', () => {
     fc.assert(
       fc.property(fc.array(rule, { maxLength: 6 }), name, name, (names, prefix, rest) => {
         const authorizer = new Authorizer([{ names, singles: {} }], 'deny');
@@ -170,7 +173,7 @@ describe('an authorizer', () => {
     );
   });
 
-  test('a rule more never gives rights that it does not name', () => {
+  test('an added rule does not affect names that it does not match', () => {
     fc.assert(
       fc.property(fc.array(rule, { maxLength: 6 }), rule, name, (names, added, asked) => {
         const before = new Authorizer([{ names, singles: {} }], 'deny');
@@ -181,7 +184,7 @@ describe('an authorizer', () => {
     );
   });
 
-  test('rules of the old syntax give what their translation gives', () => {
+  test('treats names in legacy rules as prefixes', () => {
     const legacy = new Authorizer([parseRules('service "a" { policy = "write" }', aclSyntax.legacy)], 'deny');
     expect(legacy.may('service:write', 'abc')).toBe(true);
     expect(legacy.may('service:write', 'b')).toBe(false);

@@ -35,7 +35,7 @@ describe('the policy language', () => {
     });
   });
 
-  test('a block that is written twice counts twice, in JSON too', () => {
+  test('repeated blocks all apply, in both HCL and JSON', () => {
     const json = '{"key_prefix": {"": {"policy": "write"}}, "key_prefix": {"secret/": {"policy": "deny"}}}';
     const hcl = 'key_prefix "" { policy = "write" } key_prefix "secret/" { policy = "deny" }';
     expect(parseRules(json)).toEqual(parseRules(hcl));
@@ -45,11 +45,11 @@ describe('the policy language', () => {
     ]);
   });
 
-  test('JSON may have a comma behind the last element', () => {
+  test('JSON may have trailing commas', () => {
     expect(parseRules('{"operator": "read", "key": {"a": {"policy": "read",},},}').names).toHaveLength(1);
   });
 
-  test('words of the language are taken in any letter case, names are not', () => {
+  test('keywords are case-insensitive and names are case-sensitive', () => {
     const text = 'Key "A" { Policy = "deny" } key "b" { policy = "read" } OPERATOR = "read"';
     expect(parseRules(text)).toEqual({
       names: [
@@ -60,21 +60,21 @@ describe('the policy language', () => {
     });
   });
 
-  test('what follows JSON is refused, but passed over in a text that is stored already', () => {
+  test('text after the JSON document is rejected in new rules and ignored in stored rules', () => {
     const text = '{"operator": "read"}, "key": {"a": {"policy": "deny"}}}';
     expect(() => parseRules(text)).toThrow(/after top-level value \(line 1, column 21\)$/);
     expect(parseStoredRules(text, aclSyntax.current)).toEqual({ names: [], singles: { operator: 'read' } });
   });
 
-  test('a byte-order mark is not stored, since the peers refuse it', () => {
+  test('a byte-order mark is rejected, because Consul cannot parse it', () => {
     expect(() => parseRules('\ufeffoperator = "read"')).toThrow(/byte-order mark/);
   });
 
-  test('names of keys are bytes', () => {
+  test('key names are byte strings', () => {
     expect(parseRules('key "ü" { policy = "read" }').names[0]?.name).toBe('\u00c3\u00bc');
   });
 
-  test('in the old syntax every name is a prefix, and prefix blocks mean nothing', () => {
+  test('the legacy syntax treats every name as a prefix and ignores _prefix blocks', () => {
     const text = 'key "a" { policy = "read" } key_prefix "b" { policy = "write" }';
     expect(parseRules(text, aclSyntax.legacy).names).toEqual([
       { resource: 'key', match: 'prefix', name: 'a', access: 'read' },
@@ -92,18 +92,18 @@ describe('the policy language', () => {
     ['acl = "list"', /^Invalid acl policy: /],
     ['operator = 3', /^Invalid operator policy: 3$/],
     [`# ${'x'.repeat(rulesBytesMax)}`, /bytes, \d+ are allowed$/],
-  ])('refuses %.40s', (text, expected) => {
+  ])('rejects %.40s', (text, expected) => {
     expect(() => parseRules(text)).toThrow(expected);
   });
 
-  test('translates the old syntax', () => {
+  test('translates the legacy syntax', () => {
     const text = 'key "a" { policy = "read" }\nservice "" { policy = "write" }\noperator = "read"';
     expect(translateRules(text)).toBe(
       'key_prefix "a" {\n  policy = "read"\n}\n\nservice_prefix "" {\n  policy = "write"\n}\n\noperator = "read"',
     );
   });
 
-  test('does not translate what is no rule text', () => {
+  test('does not translate invalid rules', () => {
     expect(() => translateRules('key {')).toThrow(/^Failed to parse ACL rules: /);
     expect(() => translateRules('key "a" { policy = "x" }')).toThrow(/^Invalid key policy/);
   });
