@@ -86,7 +86,7 @@ export class Authorizer {
   readonly #kinds = new Map<RuleKind, NameRules>();
   readonly #singles: Partial<Record<SingleResource, Access>> = {};
   readonly #default: boolean;
-  /** Caches this authorizer's filtered lists, keyed by the unfiltered list (see {@link filterRows}). */
+  /** Caches this authorizer's filtered lists, keyed by the unfiltered list (see {@link keeping}). */
   readonly #kept = new WeakMap<readonly unknown[], readonly unknown[]>();
 
   constructor(policies: readonly PolicyRules[], defaultPolicy: DefaultPolicy) {
