@@ -92,7 +92,7 @@ export class AclResolver {
     readonly store: StateStore;
     readonly clock: Clock;
     /** Set only in a secondary datacenter. */
-    readonly elsewhere?: TokensElsewhere;
+    readonly elsewhere?: TokensElsewhere | undefined;
   }) {
     this.settings = options.settings;
     this.#elsewhere = options.elsewhere;

@@ -1,0 +1,134 @@
+/** Builds the table that maps each RPC method to its handler, with field limits and ACL enforcement applied. */
+import type { AnyCallReply, AnyCallRequest } from '../rpc/index.ts';
+import type { AclEndpoint } from './acl/endpoint-context.ts';
+import { filterAfterAcl } from './acl/enforcement/filter-after-acl.ts';
+import { aclHandlers, enforced } from './acl/index.ts';
+import type { ConnectCa } from './ca/connect-ca.ts';
+import type { Wan } from './cluster.ts';
+import { type Handlers, requireDatacenter } from './endpoint-context.ts';
+import { catalogHandlers } from './endpoints/catalog.ts';
+import { configEntryHandlers } from './endpoints/config-entry.ts';
+import { coordinateHandlers, type CoordinateUpdates } from './endpoints/coordinate.ts';
+import { discoveryChainHandlers } from './endpoints/discovery-chain.ts';
+import { federationStateHandlers } from './endpoints/federation-state.ts';
+import { gatewayHandlers } from './endpoints/gateways.ts';
+import { healthHandlers } from './endpoints/health.ts';
+import { intentionHandlers } from './endpoints/intention.ts';
+import { internalHandlers } from './endpoints/internal.ts';
+import { keyringHandlers, noKeyring } from './endpoints/keyring.ts';
+import { kvsHandlers } from './endpoints/kvs.ts';
+import { operatorHandlers } from './endpoints/operator.ts';
+import { preparedQueryHandlers } from './endpoints/prepared-query.ts';
+import type { OtherDatacenters } from './endpoints/query-failover.ts';
+import { sessionHandlers, sessionTtlMinMsDefault } from './endpoints/session.ts';
+import { statusHandlers } from './endpoints/status.ts';
+import { txnHandlers } from './endpoints/txn.ts';
+import { userEventHandlers } from './endpoints/user-event.ts';
+import { serverCallHandlers } from './internal-calls.ts';
+import type { LanServers } from './lan-servers.ts';
+import type { LeaderDuties } from './leader/duties.ts';
+import type { SecureCallName } from './primary-datacenter.ts';
+import type { Replication } from './replication/index.ts';
+import type { ServerOptions } from './server-options.ts';
+import { withFieldLimits } from './write-limits.ts';
+
+export type MethodHandler<M extends SecureCallName> = (
+  request: AnyCallRequest<M>,
+  signal: AbortSignal | undefined,
+) => Promise<AnyCallReply<M>>;
+export type HandlerTable = { readonly [M in SecureCallName]: MethodHandler<M> };
+
+/** Serves a call locally, or forwards it to the leader or to the datacenter that the request names. */
+export type Dispatch = <M extends SecureCallName>(
+  method: M,
+  request: AnyCallRequest<M>,
+  signal?: AbortSignal,
+) => Promise<AnyCallReply<M>>;
+
+interface HandlerTableDeps {
+  readonly endpoint: AclEndpoint;
+  readonly lan: LanServers;
+  readonly duties: Pick<LeaderDuties, 'autopilot' | 'sessionTimers'>;
+  readonly connectCa: ConnectCa;
+  readonly replication: Replication;
+  readonly coordinateUpdates: CoordinateUpdates;
+  /** Returns the other known datacenters, nearest first. */
+  readonly otherDatacenters: () => readonly string[];
+  readonly dispatch: Dispatch;
+}
+
+export function createHandlerTable(options: ServerOptions, deps: HandlerTableDeps): HandlerTable {
+  const { endpoint, connectCa } = deps;
+  const { resolver, store } = endpoint;
+  const limited = withFieldLimits(unguardedHandlers(options, deps));
+  return {
+    ...filterAfterAcl(enforced(limited, { resolver, store }), resolver),
+    ...serverCallHandlers(endpoint, connectCa),
+  };
+}
+
+/** Builds the handlers of the public API, before ACL enforcement. */
+function unguardedHandlers(options: ServerOptions, deps: HandlerTableDeps): Handlers {
+  const { datacenter, nodeName, log, clock, random } = options;
+  const { endpoint, lan, duties, connectCa, otherDatacenters, dispatch } = deps;
+  const wan = options.cluster?.wan;
+  const others: OtherDatacenters = {
+    clock,
+    logger: endpoint.logger,
+    byDistance: otherDatacenters,
+    executeRemote: (request, signal) => dispatch('PreparedQuery.ExecuteRemote', request, signal),
+  };
+  return {
+    ...aclHandlers(endpoint),
+    ...statusHandlers(endpoint),
+    ...catalogHandlers(endpoint),
+    ...healthHandlers(endpoint),
+    ...kvsHandlers(endpoint),
+    ...txnHandlers(endpoint),
+    ...userEventHandlers(endpoint, options.broadcastEvent ?? (() => undefined)),
+    ...sessionHandlers(endpoint, {
+      timers: duties.sessionTimers,
+      random,
+      ttlMinMs: options.sessionTtlMinMs ?? sessionTtlMinMsDefault,
+    }),
+    ...coordinateHandlers(endpoint, {
+      updates: deps.coordinateUpdates,
+      nodeName,
+      disabled: options.disableCoordinates ?? false,
+    }),
+    ...preparedQueryHandlers(endpoint, { random, others }),
+    ...intentionHandlers(endpoint, { random }),
+    ...configEntryHandlers(endpoint),
+    ...operatorHandlers(endpoint, { lan, autopilot: duties.autopilot, consensus: log }),
+    ...connectCa.handlers,
+    ...discoveryChainHandlers(endpoint, () => connectCa.trustDomain()),
+    ...gatewayHandlers(endpoint),
+    ...federationStateHandlers(endpoint),
+    ...keyringHandlers(endpoint, {
+      operate: options.keyring ?? noKeyring({ nodeName, datacenter, wan: true }),
+      others: otherDatacenters,
+      ask: (request) => dispatch('Internal.KeyringOperation', request),
+    }),
+    ...internalHandlers(endpoint),
+    ...replicationHandlers(deps),
+    ...(wan && wanHandlers(wan)),
+  };
+}
+
+function replicationHandlers({ endpoint, replication }: HandlerTableDeps): Handlers<'Internal.Copies'> {
+  return {
+    // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
+    'Internal.Copies': async (request) => {
+      requireDatacenter(endpoint, request);
+      return { Primary: endpoint.primary.datacenter, Copies: replication.states };
+    },
+  };
+}
+
+/** Builds the handlers that list datacenters from the WAN pool. */
+function wanHandlers(wan: Wan): Partial<Handlers> {
+  return {
+    'Catalog.ListDatacenters': () => Promise.resolve(wan.datacenters()),
+    'Coordinate.ListDatacenters': () => Promise.resolve(wan.coordinates()),
+  };
+}

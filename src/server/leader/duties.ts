@@ -1,0 +1,144 @@
+/** Creates the background tasks that only the leader runs, and starts and stops them in the required order. */
+import { newLeaderEvent } from '../../gossip/index.ts';
+import { type ConfigEntryBody, type Member, normalConfigEntry } from '../../model/index.ts';
+import type { CallServer } from '../../rpc/index.ts';
+import type { AclEndpoint } from '../acl/endpoint-context.ts';
+import { initialiseAcl, TokenReaper } from '../acl/index.ts';
+import type { ConnectCa } from '../ca/connect-ca.ts';
+import { FederationStateUpkeep } from '../endpoints/federation-state.ts';
+import { raftStats } from '../internal-calls.ts';
+import type { LanServers } from '../lan-servers.ts';
+import type { Replication } from '../replication/index.ts';
+import type { ServerOptions } from '../server-options.ts';
+import { Autopilot, healthIntervalMsDefault, statsTimeoutMs } from './autopilot.ts';
+import type { Duties } from './leadership.ts';
+import { type MemberNews, MemberReconciler } from './member-reconciler.ts';
+import { SessionTimers } from './session-timers.ts';
+import { TombstoneGc } from './tombstone-gc.ts';
+
+/** How long the nodes of a restored snapshot have to rejoin the gossip pool before they are deregistered, in ms. */
+const rejoinMs = 60_000;
+
+interface LeaderDutiesDeps {
+  readonly endpoint: AclEndpoint;
+  readonly lan: LanServers;
+  /** Returns the current members of the LAN pool. */
+  readonly members: () => readonly Member[];
+  readonly callServer: CallServer;
+  readonly connectCa: ConnectCa;
+  readonly replication: Replication;
+}
+
+export class LeaderDuties implements Duties<MemberNews> {
+  readonly autopilot: Autopilot;
+  readonly sessionTimers: SessionTimers;
+  readonly #options: ServerOptions;
+  readonly #deps: LeaderDutiesDeps;
+  readonly #tokenReaper: TokenReaper;
+  readonly #tombstoneGc: TombstoneGc;
+  readonly #federationState: FederationStateUpkeep;
+  readonly #reconciler: MemberReconciler;
+  /** The time of the last snapshot restore, in monotonic ms. */
+  #restoredMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: ServerOptions, deps: LeaderDutiesDeps) {
+    const { datacenter, nodeName, store, log, clock, metrics } = options;
+    const { endpoint, lan } = deps;
+    const { logger, primary } = endpoint;
+    const common = { datacenter, store, log, clock, logger };
+    this.#options = options;
+    this.#deps = deps;
+    this.autopilot = createAutopilot(options, deps);
+    this.sessionTimers = new SessionTimers({ ...common, metrics });
+    this.#tokenReaper = new TokenReaper(endpoint, logger);
+    this.#tombstoneGc = new TombstoneGc(common);
+    this.#federationState = new FederationStateUpkeep({ ...common, primary, follow: options.connectEnabled ?? false });
+    this.#reconciler = new MemberReconciler({
+      ...common,
+      nodeName,
+      lan,
+      onServerAdded: () => void this.autopilot.removeDeadServers(),
+    });
+  }
+
+  announce(): void {
+    const { cluster, nodeName } = this.#options;
+    if (cluster !== undefined) this.#options.broadcastEvent?.(newLeaderEvent, Buffer.from(nodeName));
+  }
+
+  async establish(): Promise<void> {
+    const { acl, autopilot, configEntries = [], store } = this.#options;
+    const { endpoint, connectCa, replication } = this.#deps;
+    // A secondary replicates the built-in policy, the tokens and the config entries from the primary.
+    const isPrimary = endpoint.primary.isHere;
+    if (acl?.enabled === true) {
+      if (isPrimary) await initialiseAcl(endpoint, acl.masterToken, endpoint.logger);
+      this.#tokenReaper.start();
+    }
+    this.#tombstoneGc.start();
+    this.sessionTimers.start();
+    if (autopilot !== undefined && store.autopilot.config === undefined) await this.#writeAutopilotConfig(autopilot);
+    if (isPrimary) for (const entry of configEntries) await this.#createConfigEntry(entry);
+    this.autopilot.start();
+    await connectCa.start();
+    await this.#federationState.start();
+    replication.start();
+  }
+
+  revoke(): void {
+    this.#deps.replication.stop();
+    this.#tokenReaper.stop();
+    this.#tombstoneGc.stop();
+    this.sessionTimers.stop();
+    this.autopilot.stop();
+    this.#federationState.stop();
+    this.#deps.connectCa.stop();
+  }
+
+  async reconcileAll(signal: AbortSignal): Promise<void> {
+    const { lan, members } = this.#deps;
+    lan.replace(members());
+    const awaitsRejoins = this.#options.clock.monotonicMs() - this.#restoredMs < rejoinMs;
+    await this.#reconciler.all(members, signal, awaitsRejoins);
+  }
+
+  reconcileOne(change: MemberNews): Promise<void> {
+    return this.#reconciler.one(change);
+  }
+
+  /** Starts the period in which the nodes of a restored snapshot can rejoin. */
+  markRestored(): void {
+    this.#restoredMs = this.#options.clock.monotonicMs();
+  }
+
+  async #writeAutopilotConfig(settings: NonNullable<ServerOptions['autopilot']>): Promise<void> {
+    const { log, datacenter } = this.#options;
+    const Config = { ...settings, CreateIndex: 0, ModifyIndex: 0 };
+    await log.propose({ type: 'Autopilot', request: { Datacenter: datacenter, Config, CAS: false } });
+  }
+
+  async #createConfigEntry(entry: ConfigEntryBody): Promise<void> {
+    const { log, datacenter } = this.#options;
+    // With the index 0, the check-and-set writes the entry only if it does not exist.
+    const Entry = { ...normalConfigEntry(entry), ModifyIndex: 0 };
+    await log.propose({ type: 'ConfigEntry', request: { Datacenter: datacenter, Op: 'upsert-cas', Entry } });
+  }
+}
+
+function createAutopilot(options: ServerOptions, { endpoint, lan, callServer }: LeaderDutiesDeps): Autopilot {
+  const { nodeId, store, log, clock, metrics, cluster } = options;
+  return new Autopilot({
+    store,
+    log,
+    lan,
+    clock,
+    logger: endpoint.logger,
+    metrics,
+    statsOf: (server) =>
+      server.id === nodeId
+        ? Promise.resolve(raftStats(log))
+        : callServer(server, 'Status.RaftStats', null, { timeoutMs: statsTimeoutMs }),
+    forceLeave: async (name) => await cluster?.forceLeave(name),
+    healthIntervalMs: options.serverHealthIntervalMs ?? healthIntervalMsDefault,
+  });
+}
