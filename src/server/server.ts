@@ -9,7 +9,7 @@ import type { StateStore } from '../state/index.ts';
 import type { AclEndpoint } from './acl/endpoint-context.ts';
 import { AclResolver, aclSettingsOff, type Authorizer } from './acl/index.ts';
 import { BlockingQueries, defaultQueryTimeMsDefault, maxQueryTimeMsDefault } from './blocking-queries.ts';
-import { createConnectCa } from './ca/connect-ca.ts';
+import { ConnectCa } from './ca/connect-ca.ts';
 import { SecondaryCa } from './ca/secondary-ca.ts';
 import type { Endpoint } from './endpoint-context.ts';
 import { coordinatePeriodMsDefault, CoordinateUpdates, storedDistances } from './endpoints/coordinate.ts';
@@ -151,13 +151,13 @@ export function createServer(options: ServerOptions): Server {
     logger,
     periodMs: options.coordinatePeriodMs ?? coordinatePeriodMsDefault,
   });
-  const connectCa = createConnectCa(endpoint, {
+  const connectCa = new ConnectCa(endpoint, {
     random,
     enabled: hasMesh,
     primary: primary.datacenter,
-    ...(options.connectSettings && { settings: options.connectSettings }),
+    settings: options.connectSettings ?? {},
     logger,
-    makesRootWhenAsked: options.connectRootWhenAsked ?? false,
+    lazyRoot: options.connectRootWhenAsked ?? false,
     serverNames: () => ({ domain: options.domain ?? 'consul', datacenters: [datacenter, ...otherDatacenters()] }),
   });
   const replication = createReplication(options, endpoint);

@@ -4,21 +4,21 @@
  * send certificate signing requests (CSRs) for their services.
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
-import { CertificateError, crossSign, makeCertificate, readCertificateRequest } from '../../codec/index.ts';
+import { crossSign, makeCertificate } from '../../codec/index.ts';
 import { type Logger, type Random, sleep, type Timer } from '../../interfaces/index.ts';
 import {
   type CAConfiguration,
   CallError,
   type CAProviderState,
+  type CARequest,
   type CARoot,
   type CARoots,
   type IssuedCert,
-  parseSpiffeId,
   type RaftIndex,
   signingRateExceeded,
-  type SpiffeId,
   spiffeUri,
 } from '../../model/index.ts';
+import type { CommandResult } from '../../state/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
 import {
   bringsOtherRoot,
@@ -35,290 +35,138 @@ import {
   withoutRoot,
 } from './ca-config.ts';
 import { backdatingMs, hexPairs, makeCaRoot, type NewCaRoot, rfc3339 } from './ca-root.ts';
+import { type LeafCsr, parseCsr, parseLeafCsr, requireSameDatacenter, requireTrustDomain } from './csr.ts';
 import { refuseServerNames, type ServerNameScope } from './server-names.ts';
 
 /** The interval at which the leader prunes expired roots, in ms. */
-const pruneEveryMs = 3_600_000;
+const pruneIntervalMs = 3_600_000;
 /** The longest time that the `CSRMaxPerSecond` rate limit delays a request before rejecting it, in ms. */
-const turnWaitMs = 500;
+const signingDelayMsMax = 500;
 /** The serial number of the first root. All other certificates use a log index, which is greater. */
 const rootSerial = 1;
-const connectOff = 'Connect must be enabled in order to use this endpoint';
+const connectDisabled = 'Connect must be enabled in order to use this endpoint';
 
-export interface ConnectCa {
-  readonly handlers: Handlers<
-    'ConnectCA.Roots' | 'ConnectCA.ConfigurationGet' | 'ConnectCA.ConfigurationSet' | 'ConnectCA.Sign'
-  >;
+type CaMethod = 'ConnectCA.Roots' | 'ConnectCA.ConfigurationGet' | 'ConnectCA.ConfigurationSet' | 'ConnectCA.Sign';
+/** A CA command without its datacenter. */
+type CaOperation = WithoutDatacenter<CARequest>;
+type WithoutDatacenter<T> = T extends unknown ? Omit<T, 'Datacenter'> : never;
+type NewConfiguration = Omit<CAConfiguration, keyof RaftIndex>;
+
+interface ConnectCaOptions {
+  readonly random: Random;
+  readonly enabled: boolean;
+  /** The primary datacenter, which owns the root. */
+  readonly primary: string;
+  /** The initial settings of a new CA (`connect.ca_config`), already validated by `ca-config.ts`. */
+  readonly settings: CaSettings;
+  readonly logger: Logger;
+  /**
+   * Whether to create the root on first use. It may never be needed, and creating it uses as much memory as many
+   * services.
+   */
+  readonly lazyRoot: boolean;
+  /** Defines the names that no leaf certificate may have. */
+  readonly serverNames: () => ServerNameScope;
+}
+
+interface CertificateTemplate {
+  readonly commonName: string;
+  readonly uri: string;
+  readonly publicKey: KeyObject;
+  readonly dnsNames?: readonly string[];
+  readonly ipAddresses?: readonly string[];
+  readonly isAuthority: boolean;
+  readonly authoritiesBelow?: number;
+  readonly ttlMs: number;
+}
+
+interface SignedCertificate {
+  /** The serial number, which is a log index. */
+  readonly index: number;
+  readonly notBeforeMs: number;
+  readonly notAfterMs: number;
+  readonly pem: string;
+  /** The certificate followed by its intermediates, in PEM format. */
+  readonly chain: string;
+}
+
+export class ConnectCa {
+  readonly #endpoint: Endpoint;
+  readonly #options: ConnectCaOptions;
+  readonly #isPrimary: boolean;
+  /** The root creation in flight, which concurrent callers share. */
+  #pendingRoot: Promise<void> | undefined;
+  #pruneTimer: Timer | undefined;
+  /** The earliest time at which the rate limit allows the next signature, in monotonic ms. */
+  #nextSigningMs = 0;
+
+  constructor(endpoint: Endpoint, options: ConnectCaOptions) {
+    this.#endpoint = endpoint;
+    this.#options = options;
+    this.#isPrimary = options.primary === endpoint.datacenter;
+  }
+
+  get handlers(): Handlers<CaMethod> {
+    const endpoint = this.#endpoint;
+    return {
+      'ConnectCA.Roots': async (request, signal) => {
+        requireDatacenter(endpoint, request);
+        await this.#requireReady();
+        return await endpoint.queries.run(request, (watch) => this.#readRoots(watch), signal);
+      },
+      'ConnectCA.ConfigurationGet': async (request) => {
+        requireDatacenter(endpoint, request);
+        return this.#requireEnabled();
+      },
+      'ConnectCA.ConfigurationSet': async (request) => {
+        requireDatacenter(endpoint, request);
+        await this.#setConfiguration({ ...request.Config, ClusterID: this.#requireEnabled().ClusterID });
+        return null;
+      },
+      'ConnectCA.Sign': async (request) => {
+        requireDatacenter(endpoint, request);
+        await this.#requireReady();
+        return await this.#issueLeaf(this.#validateLeafCsr(await parseLeafCsr(request.CSR)));
+      },
+    };
+  }
+
+  /** Returns the SPIFFE trust domain, or undefined if Connect is disabled. */
+  trustDomain(): string | undefined {
+    const { config } = this.#state;
+    return this.#options.enabled && config !== undefined ? `${config.ClusterID}.consul` : undefined;
+  }
+
+  /** Initializes the CA configuration and the root if they do not exist. It runs on the leader. */
+  async start(): Promise<void> {
+    if (!this.#options.enabled) return;
+    const { config } = this.#state;
+    if (config === undefined) await this.#writeInitialConfiguration();
+    else this.#warnAboutIgnoredSettings(config);
+    // A secondary datacenter replicates the primary's roots.
+    if (!this.#isPrimary) return;
+    this.#schedulePrune();
+    if (!this.#options.lazyRoot) await this.#ensureRoot();
+  }
+
+  /** Stops pruning roots. */
+  stop(): void {
+    this.#pruneTimer?.cancel();
+  }
+
   /**
    * Signs the intermediate certificate of another datacenter. The caller must check permissions.
    * @returns the certificate in PEM format.
    * @throws CallError
    */
-  signIntermediate(csr: string): Promise<string>;
-  /** Returns the SPIFFE trust domain, or undefined if Connect is disabled. */
-  readonly trustDomain: () => string | undefined;
-  /** Initializes the CA configuration and the root if they do not exist. It runs on the leader. */
-  start(): Promise<void>;
-  /** Stops pruning roots. */
-  stop(): void;
-}
-
-export function createConnectCa(
-  endpoint: Endpoint,
-  options: {
-    readonly random: Random;
-    readonly enabled: boolean;
-    /** The primary datacenter, which owns the root. Defaults to the local datacenter. */
-    readonly primary?: string;
-    /** The initial settings of a new CA (`connect.ca_config`), already validated by `ca-config.ts`. */
-    readonly settings?: CaSettings;
-    readonly logger: Logger;
-    /**
-     * Whether to create the root on first use. It may never be needed, and creating it uses as much memory as many
-     * services.
-     */
-    readonly makesRootWhenAsked: boolean;
-    /** Defines the names that no leaf certificate may have. */
-    readonly serverNames: () => ServerNameScope;
-  },
-): ConnectCa {
-  const { store, log, queries, clock, datacenter } = endpoint;
-  const { random, enabled, logger, primary = datacenter } = options;
-  const isPrimary = primary === datacenter;
-  const requireEnabled = (): CAConfiguration => {
-    if (!enabled || store.connectCa.config === undefined) throw new CallError(connectOff);
-    return store.connectCa.config;
-  };
-  /** Like `requireEnabled`, but also creates the root if it is created lazily. */
-  const requireReady = async (): Promise<CAConfiguration> => {
-    const config = requireEnabled();
-    if (options.makesRootWhenAsked && isPrimary) await requireRoot();
-    return config;
-  };
-  const trustDomain = (): string | undefined =>
-    enabled && store.connectCa.config !== undefined ? `${store.connectCa.config.ClusterID}.consul` : undefined;
-
-  const start = async (): Promise<void> => {
-    if (!enabled) return;
-    const known = store.connectCa.config;
-    if (known !== undefined) {
-      const others = overruledSettings(options.settings ?? {}, known.Config, store.connectCa.provider?.RootCert);
-      if (others.length > 0) {
-        logger.warn('connect.ca_config is for a new authority; change this one with "connect ca set-config"', {
-          differs: others.join(','),
-        });
-      }
-    } else {
-      const Config = {
-        ClusterID: clusterIdOf(options.settings ?? {}) || random.uuid(),
-        Provider: 'consul',
-        Config: initialCaSettings(options.settings ?? {}),
-        State: null,
-        ForceWithoutCrossSigning: false,
-      };
-      await log.propose({ type: 'ConnectCA', request: { Datacenter: datacenter, Op: 'set-config', Config } });
-    }
-    // A secondary datacenter replicates the primary's roots.
-    if (!isPrimary) return;
-    pruneLater();
-    if (!options.makesRootWhenAsked) await requireRoot();
-  };
-
-  /** The root creation in flight, which concurrent callers share. */
-  let making: Promise<void> | undefined;
-  const requireRoot = async (): Promise<void> => {
-    // A former secondary has only an intermediate certificate and lacks the root's key, so it needs a new root.
-    if (store.connectCa.roots().result.length > 0 && !store.connectCa.provider?.IntermediateCert) return;
-    making ??= makeRoot(requireEnabled()).finally(() => (making = undefined));
-    await making;
-  };
-
-  const makeRoot = async ({ ClusterID }: CAConfiguration): Promise<void> => {
-    const made = await makeCaRoot(ClusterID, options.settings ?? {}, random, clock, rootSerial);
-    const write = { Datacenter: datacenter };
-    const ProviderState = providerState(made);
-    const { rootsIndex: Index } = store.connectCa;
-    const Roots = [...retired(store.connectCa.roots().result), made.root];
-    await log.propose({ type: 'ConnectCA', request: { ...write, Op: 'set-provider-state', ProviderState } });
-    await log.propose({ type: 'ConnectCA', request: { ...write, Op: 'set-roots', Index, Roots } });
-  };
-
-  /** Marks the active root as rotated out. */
-  const retired = (roots: readonly CARoot[]): readonly CARoot[] =>
-    roots.map((root) => (root.Active ? { ...root, Active: false, RotatedOutAt: rfc3339(clock.wallMs()) } : root));
-
-  /** Allocates a unique serial number. */
-  const nextSerial = (): Promise<number> =>
-    log.propose({ type: 'ConnectCALeaf', request: { Datacenter: datacenter, Op: 'increment-index' } });
-
-  const requireProvider = (): CAProviderState => {
-    const { provider } = store.connectCa;
-    if (provider === undefined) {
-      throw new CallError(
-        isPrimary
-          ? 'no active CA root: ask again when there is a leader'
-          : `no active CA root: the primary datacenter ${primary} has not signed the authority of ${datacenter} yet`,
-      );
-    }
-    return provider;
-  };
-
-  /**
-   * Rotates to a new root. The old root cross-signs it and stays in the list until its last certificate has expired, so
-   * a peer that has only one of the two roots still trusts all certificates.
-   */
-  const rotate = async (config: Omit<CAConfiguration, keyof RaftIndex>, old: CAProviderState): Promise<void> => {
-    const write = { Datacenter: datacenter };
-    const { rootsIndex, config: before } = store.connectCa;
-    const made = await makeCaRoot(config.ClusterID, config.Config ?? {}, random, clock, await nextSerial());
-    const { root } = made;
-    const provider = providerState(made);
-    const roots = store.connectCa.roots().result;
-    const nowMs = clock.wallMs();
-    const signedByOld = await crossSign(root.RootCert, {
-      issuer: old.RootCert,
-      signingKey: createPrivateKey(old.PrivateKey),
-      serial: BigInt(await nextSerial()),
-      notBeforeMs: nowMs - backdatingMs,
-      notAfterMs: nowMs + keepsOldRootMs(config.Config) + pruneEveryMs,
-    });
-    await log.propose({ type: 'ConnectCA', request: { ...write, Op: 'set-provider-state', ProviderState: provider } });
-    const isDone = await log.propose({
-      type: 'ConnectCA',
-      request: {
-        ...write,
-        Op: 'set-roots-config',
-        Index: rootsIndex,
-        Roots: [...retired(roots.filter(({ ID }) => ID !== root.ID)), { ...root, IntermediateCerts: [signedByOld] }],
-        Config: { ...config, Config: withoutRoot(config.Config ?? {}), ModifyIndex: before?.ModifyIndex ?? 0 },
-      },
-    });
-    const useless = isDone === false ? provider : old;
-    await log.propose({
-      type: 'ConnectCA',
-      request: { ...write, Op: 'delete-provider-state', ProviderState: useless },
-    });
-    if (isDone === false) throw new CallError('the authority was changed by somebody else meanwhile: try again');
-    logger.info('CA rotated to new root', { id: root.ID });
-  };
-
-  /** Removes the retired roots whose certificates have all expired. */
-  const prune = async (): Promise<void> => {
-    const { config, rootsIndex } = store.connectCa;
-    const roots = store.connectCa.roots().result;
-    const nowMs = clock.wallMs();
-    const kept = roots.filter((root) => !isOutOfUse(root, nowMs, config?.Config ?? null));
-    if (kept.length === roots.length) return;
-    const Roots = kept.length > 1 ? kept : kept.map((root) => ({ ...root, IntermediateCerts: null }));
-    await log.propose({
-      type: 'ConnectCA',
-      request: { Datacenter: datacenter, Op: 'set-roots', Index: rootsIndex, Roots },
-    });
-    logger.info('forgot CA roots that are out of use', { count: roots.length - kept.length });
-  };
-  let pruning: Timer | undefined;
-  const pruneLater = (): void => {
-    pruning?.cancel();
-    pruning = clock.after(pruneEveryMs, () => {
-      pruneLater();
-      prune().catch((error: unknown) => logger.warn('cannot forget CA roots that are out of use', { error }));
-    });
-  };
-
-  /** Signs a certificate with the CA's key, which belongs to the root or to an intermediate certificate. */
-  const certify = async (wanted: {
-    readonly commonName: string;
-    readonly uri: string;
-    readonly publicKey: KeyObject;
-    readonly dnsNames?: readonly string[];
-    readonly ipAddresses?: readonly string[];
-    readonly isAuthority: boolean;
-    readonly authoritiesBelow?: number;
-    readonly ttlMs: number;
-  }) => {
-    const index = await nextSerial();
-    const provider = requireProvider();
-    const issuer = provider.IntermediateCert || provider.RootCert;
-    const nowMs = clock.wallMs();
-    const issuerEndsMs = Date.parse(new X509Certificate(issuer).validTo);
-    if (issuerEndsMs <= nowMs) {
-      throw new CallError(`the authority of ${datacenter} ended on ${rfc3339(issuerEndsMs)}: ${primary} must sign it`);
-    }
-    const notBeforeMs = nowMs - backdatingMs;
-    // A certificate must not outlive its issuer: peers would reject it, and it would not be renewed in time.
-    const notAfterMs = Math.min(nowMs + wanted.ttlMs, issuerEndsMs);
-    const pem = await makeCertificate({
-      ...wanted,
-      serial: BigInt(index),
-      issuer,
-      notBeforeMs,
-      notAfterMs,
-      signingKey: createPrivateKey(provider.PrivateKey),
-    });
-    // The chain is in TLS handshake order: the direct issuer comes first, then the cross-signed certificates for older
-    // roots.
-    const others = (activeRoot()?.IntermediateCerts ?? []).filter((each) => each !== provider.IntermediateCert);
-    const chain = [pem, provider.IntermediateCert ?? '', ...others].join('');
-    return { index, notBeforeMs, notAfterMs, pem, chain };
-  };
-
-  /** The earliest time at which the rate limit allows the next signature, in monotonic ms. */
-  let nextTurnMs = 0;
-  const waitForTurn = async (perSecond: number): Promise<void> => {
-    if (perSecond === 0) return;
-    const nowMs = clock.monotonicMs();
-    const turnMs = Math.max(nowMs, nextTurnMs);
-    if (turnMs - nowMs > turnWaitMs) throw new CallError(signingRateExceeded);
-    nextTurnMs = turnMs + 1000 / perSecond;
-    if (turnMs > nowMs) await sleep(clock, turnMs - nowMs);
-  };
-
-  const issue = async ({ id, ...wanted }: RequestFor<LeafId>): Promise<IssuedCert> => {
-    const config = requireEnabled();
-    refuseServerNames(wanted.dnsNames, options.serverNames());
-    await waitForTurn(certificatesPerSecond(config.Config));
-    const domain = `${config.ClusterID.slice(0, 8)}.consul`;
-    const { index, notBeforeMs, notAfterMs, chain } = await certify({
-      ...wanted,
-      commonName: id.kind === 'service' ? `${id.service}.svc.${id.namespace}.${domain}` : `${id.agent}.agnt.${domain}`,
-      isAuthority: false,
-      ttlMs: leafTtlMs(config.Config),
-    });
-    return {
-      SerialNumber: hexPairs(bytesOf(index)),
-      CertPEM: chain,
-      ...(id.kind === 'service'
-        ? { Service: id.service, ServiceURI: wanted.uri }
-        : { Service: '', ServiceURI: '', Agent: id.agent, AgentURI: wanted.uri }),
-      ValidAfter: rfc3339(notBeforeMs),
-      ValidBefore: rfc3339(notAfterMs),
-      CreateIndex: index,
-      ModifyIndex: index,
-    };
-  };
-
-  const activeRoot = (): CARoot | undefined => store.connectCa.roots().result.find(({ Active }) => Active);
-
-  const rootsOf = (watch?: string[]): CARoots => {
-    const { index, result } = store.connectCa.roots(watch);
-    return {
-      ...queryMeta(endpoint, index),
-      // Consul always reports false here, and clients expect that.
-      KnownLeader: false,
-      ActiveRootID: activeRoot()?.ID ?? '',
-      TrustDomain: trustDomain() ?? '',
-      Roots: result,
-    };
-  };
-
-  const signIntermediate: ConnectCa['signIntermediate'] = async (csr) => {
-    if (!isPrimary) throw new CallError(`not the primary datacenter: ${primary} is, which signs authorities`);
-    const config = await requireReady();
-    const { id, uri, publicKey } = await readAnyRequest(csr);
+  async signIntermediate(csr: string): Promise<string> {
+    const { primary, random } = this.#options;
+    if (!this.#isPrimary) throw new CallError(`not the primary datacenter: ${primary} is, which signs authorities`);
+    const config = await this.#requireReady();
+    const { id, uri, publicKey } = await parseCsr(csr);
     if (id?.kind !== 'authority') throw new CallError('SPIFFE ID in CSR must be that of an authority');
-    const domain = trustDomain() ?? '';
-    if (id.trustDomain.toLowerCase() !== domain.toLowerCase()) throw otherDomain(id, domain);
-    const { pem } = await certify({
+    requireTrustDomain(id, this.trustDomain() ?? '');
+    const { pem } = await this.#sign({
       commonName: `sec-${random.uuid().slice(0, 7)}.consul.ca.${config.ClusterID.slice(0, 8)}.consul`,
       uri,
       publicKey,
@@ -327,123 +175,294 @@ export function createConnectCa(
       ttlMs: intermediateTtlMs(config.Config),
     });
     return pem;
-  };
+  }
 
-  return {
-    trustDomain,
-    start,
-    stop: () => pruning?.cancel(),
-    signIntermediate,
-    handlers: {
-      'ConnectCA.Roots': async (request, signal) => {
-        requireDatacenter(endpoint, request);
-        await requireReady();
-        return await queries.run(request, rootsOf, signal);
-      },
-      'ConnectCA.ConfigurationGet': async (request) => {
-        requireDatacenter(endpoint, request);
-        return requireEnabled();
-      },
-      'ConnectCA.ConfigurationSet': async (request) => {
-        requireDatacenter(endpoint, request);
-        const { ClusterID } = requireEnabled();
-        const { Provider, Config } = request.Config;
-        if (Provider !== 'consul') {
-          throw new CallError(`could not initialize provider: unknown CA provider ${JSON.stringify(Provider)}`);
-        }
-        requireValidCaSettings(Config);
-        const wanted = { ...request.Config, ClusterID };
-        // The current root is needed only if the request supplies a new one.
-        if (Config?.['PrivateKey']) {
-          if (!isPrimary) {
-            throw new CallError(
-              `error configuring provider: all datacenters have the root of ${primary}; give PrivateKey and RootCert there`,
-            );
-          }
-          await requireRoot();
-          const inUse = requireProvider();
-          if (bringsOtherRoot(Config, inUse)) {
-            await rotate(wanted, inUse);
-            return null;
-          }
-        }
-        await log.propose({
-          type: 'ConnectCA',
-          request: {
-            Datacenter: datacenter,
-            Op: 'set-config',
-            Config: { ...wanted, Config: Config && withoutRoot(Config) },
-          },
-        });
-        return null;
-      },
-      'ConnectCA.Sign': async (request) => {
-        requireDatacenter(endpoint, request);
-        await requireReady();
-        const wanted = await readRequest(request.CSR);
-        // An agent does not have the trust domain until it receives its first certificate.
-        const id = wanted.id.kind === 'agent' ? { ...wanted.id, trustDomain: trustDomain() ?? '' } : wanted.id;
-        refuseStrangers(id, trustDomain() ?? '', datacenter);
-        return await issue({ ...wanted, id, uri: id.kind === 'agent' ? spiffeUri(id) : wanted.uri });
-      },
-    },
-  };
+  // --- state ---
+
+  /** A restore replaces the store's tables, so they are looked up on every use. */
+  get #state(): Endpoint['store']['connectCa'] {
+    return this.#endpoint.store.connectCa;
+  }
+
+  #requireEnabled(): CAConfiguration {
+    const { config } = this.#state;
+    if (!this.#options.enabled || config === undefined) throw new CallError(connectDisabled);
+    return config;
+  }
+
+  /** Like `#requireEnabled`, but also creates the root if it is created lazily. */
+  async #requireReady(): Promise<CAConfiguration> {
+    const config = this.#requireEnabled();
+    if (this.#options.lazyRoot && this.#isPrimary) await this.#ensureRoot();
+    return config;
+  }
+
+  #requireProvider(): CAProviderState {
+    const { provider } = this.#state;
+    if (provider !== undefined) return provider;
+    const { primary } = this.#options;
+    const { datacenter } = this.#endpoint;
+    throw new CallError(
+      this.#isPrimary
+        ? 'no active CA root: ask again when there is a leader'
+        : `no active CA root: the primary datacenter ${primary} has not signed the authority of ${datacenter} yet`,
+    );
+  }
+
+  #activeRoot(): CARoot | undefined {
+    return this.#state.roots().result.find(({ Active }) => Active);
+  }
+
+  #readRoots(watch?: string[]): CARoots {
+    const { index, result } = this.#state.roots(watch);
+    return {
+      ...queryMeta(this.#endpoint, index),
+      // Consul always reports false here, and clients expect that.
+      KnownLeader: false,
+      ActiveRootID: this.#activeRoot()?.ID ?? '',
+      TrustDomain: this.trustDomain() ?? '',
+      Roots: result,
+    };
+  }
+
+  /** Resolves to false if a check-and-set operation found another index. */
+  #propose(operation: CaOperation): Promise<CommandResult<'ConnectCA'>> {
+    const { log, datacenter } = this.#endpoint;
+    return log.propose({ type: 'ConnectCA', request: { Datacenter: datacenter, ...operation } });
+  }
+
+  /** Allocates a unique serial number. */
+  #nextSerial(): Promise<number> {
+    const { log, datacenter } = this.#endpoint;
+    return log.propose({ type: 'ConnectCALeaf', request: { Datacenter: datacenter, Op: 'increment-index' } });
+  }
+
+  // --- configuration ---
+
+  async #writeInitialConfiguration(): Promise<void> {
+    const { settings, random } = this.#options;
+    const Config = {
+      ClusterID: clusterIdOf(settings) || random.uuid(),
+      Provider: 'consul',
+      Config: initialCaSettings(settings),
+      State: null,
+      ForceWithoutCrossSigning: false,
+    };
+    await this.#propose({ Op: 'set-config', Config });
+  }
+
+  #warnAboutIgnoredSettings(stored: CAConfiguration): void {
+    const { settings, logger } = this.#options;
+    const ignored = overruledSettings(settings, stored.Config, this.#state.provider?.RootCert);
+    if (ignored.length === 0) return;
+    logger.warn('connect.ca_config is for a new authority; change this one with "connect ca set-config"', {
+      differs: ignored.join(','),
+    });
+  }
+
+  async #setConfiguration(config: NewConfiguration): Promise<void> {
+    const { Provider, Config } = config;
+    if (Provider !== 'consul') {
+      throw new CallError(`could not initialize provider: unknown CA provider ${JSON.stringify(Provider)}`);
+    }
+    requireValidCaSettings(Config);
+    // The current root is needed only if the request supplies a new one.
+    if (Config?.['PrivateKey']) {
+      this.#requireRootOwner();
+      await this.#ensureRoot();
+      const current = this.#requireProvider();
+      if (bringsOtherRoot(Config, current)) return await this.#rotateRoot(config, current);
+    }
+    await this.#propose({ Op: 'set-config', Config: { ...config, Config: Config && withoutRoot(Config) } });
+  }
+
+  #requireRootOwner(): void {
+    if (this.#isPrimary) return;
+    const { primary } = this.#options;
+    throw new CallError(
+      `error configuring provider: all datacenters have the root of ${primary}; give PrivateKey and RootCert there`,
+    );
+  }
+
+  // --- roots ---
+
+  async #ensureRoot(): Promise<void> {
+    // A former secondary has only an intermediate certificate and lacks the root's key, so it needs a new root.
+    if (this.#state.roots().result.length > 0 && !this.#state.provider?.IntermediateCert) return;
+    this.#pendingRoot ??= this.#createRoot(this.#requireEnabled()).finally(() => (this.#pendingRoot = undefined));
+    await this.#pendingRoot;
+  }
+
+  async #createRoot({ ClusterID }: CAConfiguration): Promise<void> {
+    const { settings, random } = this.#options;
+    const created = await makeCaRoot(ClusterID, settings, random, this.#endpoint.clock, rootSerial);
+    const Index = this.#state.rootsIndex;
+    const Roots = [...this.#retire(this.#state.roots().result), created.root];
+    await this.#propose({ Op: 'set-provider-state', ProviderState: providerState(created) });
+    await this.#propose({ Op: 'set-roots', Index, Roots });
+  }
+
+  /**
+   * Rotates to a new root. The old root cross-signs it and stays in the list until its last certificate has expired, so
+   * a peer that has only one of the two roots still trusts all certificates.
+   */
+  async #rotateRoot(config: NewConfiguration, oldProvider: CAProviderState): Promise<void> {
+    const { random, logger } = this.#options;
+    const { rootsIndex, config: oldConfig } = this.#state;
+    const settings = config.Config ?? {};
+    const created = await makeCaRoot(
+      config.ClusterID,
+      settings,
+      random,
+      this.#endpoint.clock,
+      await this.#nextSerial(),
+    );
+    const { root } = created;
+    const provider = providerState(created);
+    const oldRoots = this.#state.roots().result.filter(({ ID }) => ID !== root.ID);
+    const crossSigned = await this.#crossSign(root.RootCert, oldProvider, config);
+    await this.#propose({ Op: 'set-provider-state', ProviderState: provider });
+    const applied = await this.#propose({
+      Op: 'set-roots-config',
+      Index: rootsIndex,
+      Roots: [...this.#retire(oldRoots), { ...root, IntermediateCerts: [crossSigned] }],
+      Config: { ...config, Config: withoutRoot(settings), ModifyIndex: oldConfig?.ModifyIndex ?? 0 },
+    });
+    await this.#propose({ Op: 'delete-provider-state', ProviderState: applied === false ? provider : oldProvider });
+    if (applied === false) throw new CallError('the authority was changed by somebody else meanwhile: try again');
+    logger.info('CA rotated to new root', { id: root.ID });
+  }
+
+  /** Signs a new root with the old one. The result is valid until the old root is pruned. */
+  async #crossSign(rootCert: string, oldProvider: CAProviderState, config: NewConfiguration): Promise<string> {
+    const nowMs = this.#endpoint.clock.wallMs();
+    return await crossSign(rootCert, {
+      issuer: oldProvider.RootCert,
+      signingKey: createPrivateKey(oldProvider.PrivateKey),
+      serial: BigInt(await this.#nextSerial()),
+      notBeforeMs: nowMs - backdatingMs,
+      notAfterMs: nowMs + keepsOldRootMs(config.Config) + pruneIntervalMs,
+    });
+  }
+
+  /** Marks the active root as rotated out. */
+  #retire(roots: readonly CARoot[]): readonly CARoot[] {
+    const { clock } = this.#endpoint;
+    return roots.map((root) =>
+      root.Active ? { ...root, Active: false, RotatedOutAt: rfc3339(clock.wallMs()) } : root,
+    );
+  }
+
+  #schedulePrune(): void {
+    const { logger } = this.#options;
+    this.#pruneTimer?.cancel();
+    this.#pruneTimer = this.#endpoint.clock.after(pruneIntervalMs, () => {
+      this.#schedulePrune();
+      this.#pruneRoots().catch((error: unknown) =>
+        logger.warn('cannot forget CA roots that are out of use', { error }),
+      );
+    });
+  }
+
+  /** Removes the retired roots whose certificates have all expired. */
+  async #pruneRoots(): Promise<void> {
+    const { config, rootsIndex } = this.#state;
+    const roots = this.#state.roots().result;
+    const nowMs = this.#endpoint.clock.wallMs();
+    const remaining = roots.filter((root) => !isOutOfUse(root, nowMs, config?.Config ?? null));
+    if (remaining.length === roots.length) return;
+    const Roots = remaining.length > 1 ? remaining : remaining.map((root) => ({ ...root, IntermediateCerts: null }));
+    await this.#propose({ Op: 'set-roots', Index: rootsIndex, Roots });
+    this.#options.logger.info('forgot CA roots that are out of use', { count: roots.length - remaining.length });
+  }
+
+  // --- signing ---
+
+  /** Checks that the CSR belongs to this trust domain and datacenter, and returns it in the form to sign. */
+  #validateLeafCsr(csr: LeafCsr): LeafCsr {
+    const trustDomain = this.trustDomain() ?? '';
+    // An agent does not have the trust domain until it receives its first certificate.
+    const id = csr.id.kind === 'agent' ? { ...csr.id, trustDomain } : csr.id;
+    requireTrustDomain(id, trustDomain);
+    requireSameDatacenter(id, this.#endpoint.datacenter);
+    return { ...csr, id, uri: id.kind === 'agent' ? spiffeUri(id) : csr.uri };
+  }
+
+  async #issueLeaf(csr: LeafCsr): Promise<IssuedCert> {
+    const { id, ...subject } = csr;
+    const config = this.#requireEnabled();
+    refuseServerNames(subject.dnsNames, this.#options.serverNames());
+    await this.#throttle(certificatesPerSecond(config.Config));
+    const domain = `${config.ClusterID.slice(0, 8)}.consul`;
+    const signed = await this.#sign({
+      ...subject,
+      commonName: id.kind === 'service' ? `${id.service}.svc.${id.namespace}.${domain}` : `${id.agent}.agnt.${domain}`,
+      isAuthority: false,
+      ttlMs: leafTtlMs(config.Config),
+    });
+    return issuedCert(csr, signed);
+  }
+
+  /** Applies the `CSRMaxPerSecond` limit. */
+  async #throttle(perSecond: number): Promise<void> {
+    if (perSecond === 0) return;
+    const { clock } = this.#endpoint;
+    const nowMs = clock.monotonicMs();
+    const slotMs = Math.max(nowMs, this.#nextSigningMs);
+    if (slotMs - nowMs > signingDelayMsMax) throw new CallError(signingRateExceeded);
+    this.#nextSigningMs = slotMs + 1000 / perSecond;
+    if (slotMs > nowMs) await sleep(clock, slotMs - nowMs);
+  }
+
+  /** Signs a certificate with the CA's key, which belongs to the root or to an intermediate certificate. */
+  async #sign(template: CertificateTemplate): Promise<SignedCertificate> {
+    const index = await this.#nextSerial();
+    const provider = this.#requireProvider();
+    const issuer = provider.IntermediateCert || provider.RootCert;
+    const validity = this.#validityPeriod(issuer, template.ttlMs);
+    const signingKey = createPrivateKey(provider.PrivateKey);
+    const pem = await makeCertificate({ ...template, ...validity, serial: BigInt(index), issuer, signingKey });
+    return { ...validity, index, pem, chain: this.#chainOf(pem, provider) };
+  }
+
+  /** @throws CallError if the issuer has expired. */
+  #validityPeriod(issuer: string, ttlMs: number): Pick<SignedCertificate, 'notBeforeMs' | 'notAfterMs'> {
+    const { clock, datacenter } = this.#endpoint;
+    const { primary } = this.#options;
+    const nowMs = clock.wallMs();
+    const issuerExpiryMs = Date.parse(new X509Certificate(issuer).validTo);
+    if (issuerExpiryMs <= nowMs) {
+      throw new CallError(
+        `the authority of ${datacenter} ended on ${rfc3339(issuerExpiryMs)}: ${primary} must sign it`,
+      );
+    }
+    // A certificate must not outlive its issuer: peers would reject it, and it would not be renewed in time.
+    return { notBeforeMs: nowMs - backdatingMs, notAfterMs: Math.min(nowMs + ttlMs, issuerExpiryMs) };
+  }
+
+  /** Builds the chain in TLS handshake order: the direct issuer, then the cross-signed certificates for older roots. */
+  #chainOf(pem: string, { IntermediateCert }: CAProviderState): string {
+    const crossSigned = (this.#activeRoot()?.IntermediateCerts ?? []).filter((cert) => cert !== IntermediateCert);
+    return [pem, IntermediateCert ?? '', ...crossSigned].join('');
+  }
 }
 
 function providerState({ root, privateKey }: NewCaRoot): CAProviderState {
   return { ID: root.ID, PrivateKey: privateKey, RootCert: root.RootCert };
 }
 
-type LeafId = Exclude<SpiffeId, { readonly kind: 'authority' }>;
-
-/** A parsed CSR and the SPIFFE ID that it requests. */
-interface RequestFor<Id extends SpiffeId> {
-  readonly id: Id;
-  readonly uri: string;
-  readonly publicKey: KeyObject;
-  readonly dnsNames: readonly string[];
-  readonly ipAddresses: readonly string[];
-}
-
-/** @throws CallError if the CSR is malformed or is not for a service or an agent. */
-export async function readRequest(csr: string): Promise<RequestFor<LeafId>> {
-  const request = await readAnyRequest(csr);
-  const { id } = request;
-  if (id === null || id.kind === 'authority') throw new CallError('SPIFFE ID in CSR must be a service ID');
-  return { ...request, id };
-}
-
-/** @throws CallError unless `csr` is a valid request for the certificate of an agent. */
-export async function requireAgentRequest(csr: string): Promise<void> {
-  const { id } = await readAnyRequest(csr);
-  if (id?.kind !== 'agent') throw new CallError('SPIFFE ID in CSR must be an agent ID');
-}
-
-async function readAnyRequest(
-  csr: string,
-): Promise<Omit<RequestFor<SpiffeId>, 'id'> & { readonly id: SpiffeId | null }> {
-  try {
-    const { uris, ...request } = await readCertificateRequest(csr);
-    if (uris.length > 1) throw new CallError(`CSR SAN contains an invalid number of URIs: ${uris.length}`);
-    const [uri = ''] = uris;
-    return { ...request, id: parseSpiffeId(uri), uri };
-  } catch (error) {
-    if (!(error instanceof CertificateError)) throw error;
-    throw new CallError(`failed to parse CSR: ${error.message}`, { cause: error });
-  }
-}
-
-function refuseStrangers(id: LeafId, trustDomain: string, datacenter: string): void {
-  if (id.trustDomain.toLowerCase() !== trustDomain.toLowerCase()) throw otherDomain(id, trustDomain);
-  if (id.datacenter !== datacenter) throw otherDatacenter(id, datacenter);
-}
-
-function otherDomain(id: SpiffeId, trustDomain: string): CallError {
-  return new CallError(`SPIFFE ID in CSR from a different trust domain: ${id.trustDomain}, we are ${trustDomain}`);
-}
-
-function otherDatacenter(id: LeafId, datacenter: string): CallError {
-  return new CallError(`SPIFFE ID in CSR from a different datacenter: ${id.datacenter}, we are ${datacenter}`);
+function issuedCert({ id, uri }: LeafCsr, { index, notBeforeMs, notAfterMs, chain }: SignedCertificate): IssuedCert {
+  return {
+    SerialNumber: hexPairs(bytesOf(index)),
+    CertPEM: chain,
+    ...(id.kind === 'service'
+      ? { Service: id.service, ServiceURI: uri }
+      : { Service: '', ServiceURI: '', Agent: id.agent, AgentURI: uri }),
+    ValidAfter: rfc3339(notBeforeMs),
+    ValidBefore: rfc3339(notAfterMs),
+    CreateIndex: index,
+    ModifyIndex: index,
+  };
 }
 
 function bytesOf(number: number): Uint8Array {

@@ -1,7 +1,7 @@
 /** `AutoEncrypt.Sign`: issues the first certificate of a client agent, over a connection without a client certificate. */
 import { type AutoEncryptReply, CallError, type ServerCalls } from '../../model/index.ts';
 import type { ServersCaller } from '../../rpc/index.ts';
-import { requireAgentRequest } from '../ca/connect-ca.ts';
+import { requireAgentRequest } from '../ca/csr.ts';
 import { requireDatacenter } from '../endpoint-context.ts';
 
 /** The settings that are sent to a client agent with its first certificate. */

@@ -16,7 +16,7 @@ import {
   type TxnOp,
 } from '../../../model/index.ts';
 import { isUuid, namingKeys, type StateStore } from '../../../state/index.ts';
-import { readRequest } from '../../ca/connect-ca.ts';
+import { parseLeafCsr } from '../../ca/csr.ts';
 import type { Authorizer } from '../policy/authorizer.ts';
 import { type AclResolver, permissionDenied } from '../resolver.ts';
 import { deniedCatalogOps, mayDeregister, mayRegister } from './catalog-guards.ts';
@@ -363,7 +363,7 @@ export const guards: Guards = {
   'ConnectCA.ConfigurationSet': operatorWrite,
   'ConnectCA.Sign': {
     allows: async ({ authorizer }, { CSR }) => {
-      const { id } = await readRequest(CSR);
+      const { id } = await parseLeafCsr(CSR);
       return id.kind === 'service'
         ? authorizer.may('service:write', id.service)
         : authorizer.may('node:write', id.agent);
