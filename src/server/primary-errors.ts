@@ -3,7 +3,7 @@ import { CallError } from '../model/index.ts';
 import { callEnd, refusalText } from '../rpc/index.ts';
 import { wasSentToNobody } from './forwarding.ts';
 
-/** The address is left out of the reason, because the choice of server is random. */
+/** The address is omitted from the reason, because the choice of server is random. */
 const unreachable = /dial tcp \S+:(\d+): (.+)/;
 
 /** Returns why the servers of a datacenter are unreachable, or undefined if `error` has another cause. */

@@ -98,7 +98,7 @@ const textOf = (reply: object): string =>
   JSON.stringify(reply, (_, item: unknown) => (typeof item === 'bigint' ? String(item) : item));
 
 /**
- * Serializes a response for comparison. The index of an empty result is left out, because it follows the table's index
+ * Serializes a response for comparison. The index of an empty result is omitted, because it follows the table's index
  * and watchers need not wake for that.
  */
 const saidBy = ({ Index, ...said }: { readonly Index: number }): string => {

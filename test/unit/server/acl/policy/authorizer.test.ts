@@ -137,7 +137,7 @@ describe('an authorizer', () => {
     name,
     access,
   });
-  /** A naive reference implementation that finds the rules that apply to a name. */
+  /** A naive implementation that finds the rules that apply to a name. */
   const deciding = (rules: readonly NameRule[], asked: string): readonly NameRule[] => {
     const exact = rules.filter((one) => one.match === 'exact' && one.name === asked);
     if (exact.length > 0) return exact;
@@ -146,7 +146,7 @@ describe('an authorizer', () => {
     return prefixes.filter((one) => one.name.length === longest);
   };
 
-  test('grants exactly what the reference implementation grants', () => {
+  test('grants exactly what a naive implementation grants', () => {
     fc.assert(
       fc.property(fc.array(fc.array(rule, { maxLength: 6 }), { maxLength: 3 }), name, (policies, asked) => {
         const authorizer = new Authorizer(
