@@ -1,6 +1,6 @@
 /**
- * Rights over the agent itself and what is registered at it: one entry an endpoint says what it takes. While ACLs are
- * off the endpoints stay as they are.
+ * ACL guards for the endpoints of the agent and of its local services and checks, one table entry per endpoint. No
+ * guard is installed while ACLs are disabled.
  */
 import type { HealthCheck } from '../model/index.ts';
 import type { Authorizer } from '../server/index.ts';
@@ -9,7 +9,10 @@ import type { Endpoint } from './endpoint.ts';
 import type { ApiRequest } from './request.ts';
 import { HttpError } from './response.ts';
 
-/** The caller's rights; null = everything is allowed. @throws CallError `ACL not found`. */
+/**
+ * Resolves the caller's permissions. Null means that everything is allowed.
+ * @throws CallError `ACL not found`.
+ */
 export async function authorize(api: Api, request: ApiRequest): Promise<Authorizer | null> {
   const { acl } = api.agent;
   return acl?.enabled === true ? await acl.resolve(request.token) : null;
@@ -30,7 +33,7 @@ const agentWrite: Guard = (api, authorizer) => {
 const changesService: Guard = (api, authorizer, { name }) => {
   if (name === '') return;
   const service = api.agent.services().get(name);
-  // Sic: Go's way to print the ID with its namespace.
+  // Matches Consul, which prints the ID and its namespace as a Go struct.
   if (service === undefined) throw new HttpError(500, `Unknown service {${JSON.stringify(name)} {}}`);
   requireService(authorizer, service.Service);
 };
@@ -57,7 +60,7 @@ const guards: Readonly<Record<string, Guard>> = {
   },
   '/v1/operator/usage': (_, authorizer) => {
     if (!authorizer.maySingle('operator:read')) throw denied('operator:read');
-    // Of a part of them the numbers would be wrong.
+    // The counts would be wrong if they covered only some nodes or services.
     for (const right of ['node:read', 'service:read'] as const) {
       if (!authorizer.mayAll(right)) throw denied(`${right} on all names`);
     }
@@ -90,7 +93,10 @@ const guards: Readonly<Record<string, Guard>> = {
   '/v1/agent/health/service/name/': readsService,
 };
 
-/** Who may ask an endpoint; undefined for those whose handlers know. @returns throws HttpError or CallError. */
+/**
+ * Returns the guard of an endpoint, or undefined if it has none or ACLs are disabled. The guard throws HttpError or
+ * CallError.
+ */
 export function guardOf(api: Api, { pattern }: Endpoint): ((request: ApiRequest) => Promise<void>) | undefined {
   const guard = Object.hasOwn(guards, pattern) ? guards[pattern] : undefined;
   if (guard === undefined || api.agent.acl?.enabled !== true) return undefined;

@@ -1,6 +1,6 @@
 /**
- * What the HTTP server needs from the agent it fronts. The agent (a floor above) implements this; the HTTP server never
- * reaches into it. Everything here is local and never waits for the network.
+ * The interface that the HTTP server needs from the agent. The agent, which is a higher layer, implements it, so the
+ * HTTP server never imports the agent. Reads are local and do not wait for the network.
  */
 import type { RegistratorConfig } from '../config/index.ts';
 import type { LogLevel } from '../interfaces/index.ts';
@@ -19,7 +19,7 @@ import type {
 import type { HostAddress, Registrator } from '../registrator/index.ts';
 import type { Authorizer } from '../server/index.ts';
 
-/** Answer of `/v1/agent/self`. */
+/** The response of `/v1/agent/self`. */
 export interface AgentSelf {
   readonly Config: {
     readonly Datacenter: string;
@@ -39,11 +39,11 @@ export interface AgentSelf {
   readonly Member: Member;
   readonly Stats: Readonly<Record<string, Readonly<Record<string, string>>>>;
   readonly Meta: Readonly<Record<string, string>>;
-  /** Absent while no proxy can be served. */
+  /** Omitted while the agent cannot serve any proxy. */
   readonly xDS?: { readonly SupportedProxies: Readonly<Record<string, readonly string[]>> };
 }
 
-/** A value of `/v1/agent/metrics`. */
+/** The response of `/v1/agent/metrics`. */
 export interface MetricsSnapshot {
   readonly Timestamp: string;
   readonly Gauges: readonly {
@@ -70,13 +70,13 @@ export interface MetricAggregate {
 
 /** User events of this agent. */
 export interface EventDoor {
-  /** The last events that are for this agent, newest last. */
+  /** The most recent events that matched this agent, newest last. */
   readonly events: readonly UserEvent[];
-  /** Calls back after every further one, until the returned function is called. */
+  /** Calls `callback` after each new event. Returns a function that unsubscribes. */
   onEvent(callback: () => void): () => void;
   /**
-   * Sends an event to every agent of the datacenter; resolves when it is on its way.
-   * @throws CallError for filters that are not regular expressions, and for events that are too large.
+   * Sends an event to every agent of the datacenter. Resolves once the event is queued for sending.
+   * @throws CallError if a filter is not a regular expression or the event is too large.
    */
   fire(event: Omit<UserEvent, 'ID' | 'Version' | 'LTime'>, target: WriteRequest): Promise<UserEvent>;
 }
@@ -91,37 +91,37 @@ export const agentTokenNames = [
 ] as const;
 export type AgentTokenName = (typeof agentTokenNames)[number];
 
-/** What the agent knows about tokens. */
+/** The agent's ACL settings and token resolver. */
 export interface AgentAcl {
   readonly enabled: boolean;
-  /** Whether what no rule is about is allowed (`acl.default_policy`). */
+  /** Whether access is allowed when no rule matches (`acl.default_policy`). */
   readonly defaultAllows: boolean;
-  /** What requests without a token are made with; "" = the anonymous token. */
+  /** The token for requests that carry none. "" means the anonymous token. */
   readonly defaultToken: () => string;
   /**
-   * A token's rights, also those of the agent's own master token, which no server knows.
+   * Resolves a token's permissions. It also handles the agent master token, which is not stored on the servers.
    * @throws CallError `ACL not found`.
    */
   readonly resolve: (token: string) => Promise<Authorizer | null>;
-  /** Exchanges one of the agent's own tokens. */
+  /** Replaces one of the agent's own tokens. */
   readonly setToken: (name: AgentTokenName, secret: string) => Promise<void>;
 }
 
-/** Those who register containers here. */
+/** Access to the agent's container registrators. */
 export interface RegistratorDoor {
-  /** The block `registrator` of the configuration in force. */
+  /** The `registrator` block of the current configuration. */
   readonly settings: RegistratorConfig;
   readonly hostAddress: () => HostAddress;
-  /** One for each engine; none when this agent registers no containers. */
+  /** One registrator per engine. Empty if this agent does not register containers. */
   readonly engines: readonly Registrator[];
 }
 
-/** What happened on this host. */
+/** The event history of this host. */
 export interface TimelineDoor extends Indexed {
   read(filter: { readonly since: number; readonly container: string }): readonly TimelineEvent[];
 }
 
-/** Records by ID, in the order of their IDs. Never changes: after a change there is another. */
+/** An immutable map of records, sorted by ID. Each change produces a new object. */
 export interface LocalRecords<T> extends Iterable<readonly [id: string, record: T]> {
   readonly size: number;
   get(id: string): T | undefined;
@@ -140,7 +140,7 @@ export interface AgentDoor {
   readonly nodeName: string;
   readonly datacenter: string;
   readonly events: EventDoor;
-  /** Without it ACLs are off. */
+  /** Undefined means that ACLs are disabled. */
   readonly acl?: AgentAcl | undefined;
   readonly registrator?: RegistratorDoor | undefined;
   readonly timeline?: TimelineDoor | undefined;
@@ -151,13 +151,13 @@ export interface AgentDoor {
   services(): LocalRecords<NodeService>;
   /** Checks of this agent by ID. */
   checks(): LocalRecords<HealthCheck>;
-  /** Checks of one local service; of "" those of the node itself. */
+  /** Returns the checks of one local service, or the node's checks if `serviceId` is "". */
   checksOf(serviceId: string): readonly HealthCheck[];
-  /** Calls back after every change of local services or checks, until the returned function is called. */
+  /** Calls `callback` after each change to a local service or check. Returns a function that unsubscribes. */
   onLocalChange(callback: () => void): () => void;
   /**
-   * Registers; the definition is complete in itself and replaces an existing one of the same ID.
-   * @throws AgentRequestError for everything the user can mend.
+   * Registers a service. The definition fully replaces an existing one with the same ID.
+   * @throws AgentRequestError for errors that the user can fix.
    */
   registerService(
     definition: ServiceDefinition,
@@ -174,11 +174,11 @@ export interface AgentDoor {
   setNodeMaintenance(enable: boolean, reason: string, requester: Requester): Promise<void>;
   join(address: string, wan: boolean): Promise<void>;
   forceLeave(node: string, prune: boolean): Promise<void>;
-  /** Answers when the others know; the process ends afterwards. */
+  /** Resolves once the other members have been notified. The process exits afterwards. */
   leave(): Promise<void>;
   reload(): Promise<void>;
   metrics(): MetricsSnapshot;
-  /** Calls back with the figures of every interval that ends, until the returned function is called. */
+  /** Calls `callback` with the metrics of each completed interval. Returns a function that unsubscribes. */
   onMetrics(callback: (interval: MetricsSnapshot) => void): () => void;
   /** Prometheus text format 0.0.4; null when the retention time is not positive. */
   prometheusMetrics(): string | null;

@@ -1,8 +1,8 @@
 import { BlockList, isIP } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 /**
- * What holds for every request to an endpoint, in Consul's order: query, blocked endpoints, method, write restriction.
- * Then come the hooks of the plug-in that the endpoint is in, and one handler.
+ * Applies the checks that are common to all endpoints, in Consul's order: query string, blocked endpoints, method and
+ * write restriction. The hooks of the endpoint's plugin and its handler run afterwards.
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteHandlerMethod } from 'fastify';
 import type { Clock, Logger } from '../interfaces/index.ts';
@@ -24,7 +24,7 @@ import { type Connections, hangUp } from './transport/connections.ts';
 declare module 'fastify' {
   interface FastifyRequest {
     exchange: Exchange;
-    /** What handlers see. Only endpoints have them. */
+    /** The request object that handlers receive. It is set only on endpoint routes. */
     asked: ApiRequest;
   }
 }
@@ -49,7 +49,7 @@ export class Dispatch {
     readonly connections: Connections;
     readonly replies: ReplyWriter;
     readonly shortCut: ShortCut;
-    /** The agent's own token, for requests that bring none. */
+    /** The agent's default token, for requests that carry none. */
     readonly defaultToken: () => string;
     readonly nodeName: string;
   }) {
@@ -75,7 +75,7 @@ export class Dispatch {
     this.#origins = new Origins({ ...options, nodeName: this.#nodeName });
   }
 
-  /** @param guard throws for those who may not ask. */
+  /** @param guard throws if the client is not authorized. */
   route(app: FastifyInstance, endpoint: Endpoint, guard?: (request: ApiRequest) => Promise<void>): void {
     const { pattern } = endpoint;
     const suffixAt = pattern.endsWith('/') ? pattern.length : Infinity;
@@ -123,7 +123,10 @@ export class Dispatch {
     });
   }
 
-  /** A handler for paths that are no endpoint's: their answers lack the headers that those of endpoints have. */
+  /**
+   * Creates a handler for paths that belong to no endpoint. Its responses omit the headers that endpoint responses
+   * have.
+   */
   outside(answer: (exchange: Exchange) => Answer): RouteHandlerMethod {
     return (request, reply) => {
       const exchange = this.#begin(request, reply, null);
@@ -131,7 +134,7 @@ export class Dispatch {
     };
   }
 
-  /** The endpoint that answers a path, null when there is none. */
+  /** Returns the endpoint that serves a path, or null. */
   endpointAt(app: FastifyInstance, path: ByteString): Endpoint | null {
     const pattern = patternAt(app, path);
     return pattern === null ? null : (this.#endpoints.get(pattern) ?? null);
@@ -159,13 +162,13 @@ export class Dispatch {
     return exchange;
   }
 
-  /** Writes the answer past fastify, which would look at every header again. */
+  /** Writes the response directly, because fastify would process every header again. */
   #send(exchange: Exchange, reply: FastifyReply, answer: Answer): void {
     this.#replies.finish(exchange, answer);
     reply.hijack();
   }
 
-  /** For every error on the way to an answer. */
+  /** The error handler for all routes. */
   readonly refuse = (error: unknown, { exchange }: FastifyRequest, reply: FastifyReply): void => {
     const answer = refusalOf(error, exchange, { logger: this.#logger, isStopping: this.#connections.ended });
     if (answer !== null && !exchange.response.headersSent) return this.#send(exchange, reply, answer);
@@ -173,7 +176,7 @@ export class Dispatch {
     reply.hijack();
   };
 
-  /** @returns why a request does not get to its handler, or the answer that needs none; else null. */
+  /** Returns an early response (a rejection, or the response to OPTIONS), or null if the handler should run. */
   #admit(endpoint: Endpoint, asked: ApiRequest): Answer | null {
     const { method } = asked;
     const { blockEndpoints } = this.#options();

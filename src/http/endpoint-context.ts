@@ -1,17 +1,17 @@
 import type { Clock, Logger, Random } from '../interfaces/index.ts';
-/** What the endpoints stand on. One object, so that an endpoint group is a function of it. */
+/** The dependencies of the endpoints. Each endpoint group is a function of this object. */
 import type { CachedCaller, NamedCaller } from '../model/index.ts';
 import type { AgentDoor } from './agent-api.ts';
 import type { HttpOptions } from './options.ts';
 
 export interface Api {
   readonly caller: NamedCaller;
-  /** The agent's cache, for reads that ask for it. */
+  /** The agent cache, for reads with `?cached`. */
   readonly cache: CachedCaller;
   readonly agent: AgentDoor;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** The options in force; a reload replaces them. */
+  /** Returns the current options, which a reload replaces. */
   readonly options: () => HttpOptions;
 }

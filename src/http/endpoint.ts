@@ -1,4 +1,4 @@
-/** What an endpoint is: data, from which its route, its `Allow` header and the name of its metric follow. */
+/** Declares an endpoint as data, from which its route, `Allow` header and metric name are derived. */
 import type { IncomingHttpHeaders } from 'node:http';
 import type { ApiRequest } from './request.ts';
 import type { Answer } from './response.ts';
@@ -18,21 +18,21 @@ type Declares<M extends HttpMethod> =
 export type Endpoint = EndpointFields & Declares<'GET'> & Declares<'PUT'> & Declares<'POST'> & Declares<'DELETE'>;
 
 interface EndpointFields {
-  /** `/v1/agent/self`, or `/v1/kv/` for everything below. */
+  /** An exact path such as `/v1/agent/self`, or a prefix that ends in a slash, such as `/v1/kv/`. */
   readonly pattern: string;
-  /** The entry in `routePermissions`, where the configuration chooses `pattern`. */
+  /** The key in `routePermissions`, for endpoints whose `pattern` is configurable. */
   readonly declaredAs?: RoutePattern;
   /** Handlers by method, in the order of the `Allow` header. */
   readonly methods: Readonly<Record<string, Handler>>;
-  /** Takes requests of every method, OPTIONS too, in the place of the server's own answers. */
+  /** Handles every method, including OPTIONS, instead of the server's default responses. */
   readonly anyMethod?: Handler;
   /**
-   * What a GET tells of, and nothing else: the replicated state, or what is registered with this agent. Its answers may be
-   * given to others who ask the same (response-cache.ts).
+   * Makes GET responses cacheable (response-cache.ts). The value names the only state that they depend on: the
+   * replicated state, or the agent's local registrations.
    */
   readonly remembered?: 'cluster' | 'agent';
-  /** Whom it is there for; for others the path does not exist. Default: everybody. */
+  /** Restricts the endpoint to requests with matching headers. Other requests get a 404. */
   readonly isFor?: (headers: IncomingHttpHeaders) => boolean;
-  /** `ns` and `X-Consul-Namespace` are not looked at. */
+  /** Whether `ns` and `X-Consul-Namespace` are ignored instead of rejected. */
   readonly ignoresNamespace?: boolean;
 }

@@ -1,5 +1,5 @@
 import type { Logger } from '../interfaces/index.ts';
-/** What a client is told of an error, and what the log. */
+/** Converts an error into an HTTP response and decides whether to log it. */
 import { byteStringToUtf8 } from '../lib/index.ts';
 import { CallError, fieldLimitExceeded, leaderTooBusy, rpcRateLimitExceeded, serverTooBusy } from '../model/index.ts';
 import { AgentRequestError } from './agent-api.ts';
@@ -10,12 +10,15 @@ import { ClientGone } from './request.ts';
 import { type Answer, empty, HttpError, text } from './response.ts';
 import { endOf } from './transport/connections.ts';
 
-/** Refusals that the log names: by rights, by size, and failures. Others only the client can mend, who is told. */
+/**
+ * Permission errors, size errors and server errors are logged. Other errors concern only the client, which gets the
+ * message.
+ */
 function isLogged(status: number): boolean {
   return status === 403 || status === 413 || status >= 500;
 }
 
-/** @returns null when nobody is left to read an answer. */
+/** @returns null if the client has disconnected or the server is stopping. */
 export function refusalOf(
   error: unknown,
   exchange: Exchange,
@@ -41,13 +44,13 @@ export function refusalOf(
   if (agent.isStopping || exchange.response.destroyed || exchange.socket.destroyed || cause instanceof ClientGone)
     return null;
   const message = cause instanceof Error ? cause.message : String(cause);
-  // A limit of this agent, told by the status alone.
+  // The agent's own rate limit is reported with a status and no body.
   if (message === rpcRateLimitExceeded) return empty(429, headers);
   log(cause instanceof CallError ? 'Request error' : 'Request failed by a defect of the agent');
   return text(statusOf(message), message, headers);
 }
 
-/** What the text of a failed call means to a client. */
+/** Maps the message of a failed RPC to an HTTP status. */
 function statusOf(message: string): number {
   if (message.includes('Permission denied') || message.includes('ACL not found')) return 403;
   if (message.includes(fieldLimitExceeded)) return 400;

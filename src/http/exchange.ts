@@ -1,17 +1,17 @@
-/** One request and its answer under way. */
+/** The state of one request and its response. */
 import type { Recall } from './cache/response-cache.ts';
 import type { Endpoint } from './endpoint.ts';
 import type { HttpMessages } from './request.ts';
 
 export interface Exchange extends HttpMessages {
-  /** As the client wrote it. */
+  /** The URL as the client sent it. */
   readonly url: string;
-  /** The web page of another origin that is to be told that it may read the answer; "" for none. */
+  /** The value of `Access-Control-Allow-Origin` for an allowed cross-origin request, or "". */
   readonly granted: string;
-  /** When it came, on the monotonic clock (ms). */
+  /** The arrival time on the monotonic clock (ms). */
   readonly began: number;
-  /** null for a path that none has: such answers carry no common headers. */
+  /** Null if no endpoint serves the path. Such responses omit the common headers. */
   readonly endpoint: Endpoint | null;
-  /** Set when others who ask the same may have this answer, too. */
+  /** Set if the response can be reused for identical requests. */
   recall: Recall | null;
 }

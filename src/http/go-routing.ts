@@ -1,14 +1,16 @@
 import type { IncomingMessage } from 'node:http';
 /**
- * Go's rules for paths, methods and bytes, where fastify's are others.
+ * Applies Go's routing rules for paths, methods and bytes where fastify's rules differ.
  *
- * - A path is bytes: a KV key may be any, and fastify refuses what is no UTF-8. It gets the decoded bytes to look up.
- * - A path alone decides which endpoint answers, the method is looked at afterwards: a GET of `/v1/agent/service/register`
- *   does not reach `/v1/agent/service/`. Fastify has a tree of routes for every method. So all routes are in one tree, and
- *   every request is looked up there; a route for every method took 40 ms more at each start.
- * - That tree is GET's, whose bodies fastify leaves alone. Here a body of any content type, or of none, is read when a
- *   handler asks for it: refusals that need none come first, and a snapshot may have any size.
- * - Paths that are not clean, or lack their final slash, are redirected; what no endpoint has is 404 without a body.
+ * - Paths are bytes. A KV key can contain any byte, but fastify rejects invalid UTF-8, so it is given the decoded bytes
+ *   to look up.
+ * - The path alone selects the endpoint, and the method is checked afterwards: a GET of `/v1/agent/service/register`
+ *   does not reach `/v1/agent/service/`. Fastify has one route tree per method, so all routes are registered in one
+ *   tree and every request is looked up there. Registering a route per method added 40 ms to start-up.
+ * - That tree is the GET tree, because fastify does not parse GET bodies. A body of any content type, or without one,
+ *   is read only when a handler requests it. Checks that need no body therefore run first, and a snapshot can have any
+ *   size.
+ * - Paths that are not clean or lack their trailing slash are redirected. Unknown paths get a 404 without a body.
  */
 import type { FastifyInstance } from 'fastify';
 import { type ByteString, byteStringToUtf8 } from '../lib/index.ts';
@@ -16,24 +18,24 @@ import type { Endpoint } from './endpoint.ts';
 import { percentDecode } from './query-string.ts';
 import { type Answer, Body, empty, type Header, text } from './response.ts';
 
-/** The method whose tree has the routes. */
+/** The method under which all routes are registered. */
 export const treeMethod = 'GET';
 
-/** A request on its way through the tree: its own method and URL are elsewhere. */
+/** A request whose method and URL were rewritten for routing. */
 interface Routed extends IncomingMessage {
   originalMethod?: string;
-  /** By fastify. */
+  /** Set by fastify. */
   originalUrl?: string;
 }
 
-/** No path has this character, so it can stand for those that mean something to the tree. */
+/** Replaces characters that are special to the router. No valid path contains it. */
 const other = '\u007f';
-/** Leads to no route. */
+/** A path that matches no route. */
 const nowhere = `/${other}`;
-/** Says itself what it names: printable ASCII without escapes, no empty, `.` or `..` segment. */
+/** Matches URLs that need no rewriting: printable ASCII without escapes and without empty, `.` or `..` segments. */
 const plainUrl = /^(?:\/(?!\.{0,2}\/|\.{1,2}(?:\?|$))[!-"$&-)+-.0->@-~]*)+(?:\?|$)/;
 
-/** For `rewriteUrl`: where in the tree a request is looked up. */
+/** Implements fastify's `rewriteUrl`. Returns the URL under which the router looks up the request. */
 export function lookedUpAt(incoming: IncomingMessage, mayBeUnprintable: boolean): string {
   const { method = '', url = '' } = incoming;
   (incoming as Routed).originalMethod = method;
@@ -44,7 +46,7 @@ export function lookedUpAt(incoming: IncomingMessage, mayBeUnprintable: boolean)
   return search === '' ? treePath(path) : `${treePath(path)}?${search}`;
 }
 
-/** The route of an endpoint. */
+/** Returns the fastify route of an endpoint. */
 export function routeOf({ pattern }: Endpoint): string {
   const path = treePath(pattern).replaceAll(':', '::');
   return path.endsWith('/') ? `${path}*` : path;
@@ -54,17 +56,17 @@ function treePath(path: ByteString): string {
   return path.replaceAll(/[%?#*]/g, other);
 }
 
-/** As the client wrote it. */
+/** Returns the method as the client sent it. */
 export function methodOf(incoming: IncomingMessage): string {
   return (incoming as Routed).originalMethod ?? '';
 }
 
-/** As the client wrote it. */
+/** Returns the URL as the client sent it. */
 export function urlOf(incoming: IncomingMessage): string {
   return (incoming as Routed).originalUrl ?? '';
 }
 
-/** The path of a request, null when an escape in it cannot be decoded. */
+/** Returns the decoded path, or null if it contains an invalid escape. */
 export function pathOf(url: string): ByteString | null {
   if (!url.startsWith('/')) return targetOf(url).path;
   const mark = url.indexOf('?');
@@ -72,14 +74,14 @@ export function pathOf(url: string): ByteString | null {
 }
 
 function targetOf(url: string): { readonly path: ByteString | null; readonly search: string } {
-  // Clients that take this for a proxy say where it is.
+  // Clients that treat the agent as a proxy send an absolute URL.
   const target = url.startsWith('/') ? url : url.replace(/^https?:\/\/[^/?]*\/?/i, '/');
   const mark = target.indexOf('?');
   if (mark < 0) return { path: percentDecode(target), search: '' };
   return { path: percentDecode(target.slice(0, mark)), search: target.slice(mark + 1) };
 }
 
-/** What becomes of a path that no endpoint has. */
+/** Returns the response for a path that no endpoint serves. */
 export function strayAnswer(app: FastifyInstance, method: string, url: string, mayBeUnprintable: boolean): Answer {
   const { path, search } = targetOf(url);
   if (path === null) return { ...text(400, '400 Bad Request'), close: true };
@@ -89,7 +91,7 @@ export function strayAnswer(app: FastifyInstance, method: string, url: string, m
   return patternAt(app, `${path}/`) === null ? empty(404) : redirect(method, `${path}/`, search);
 }
 
-/** The pattern of the endpoint that a path leads to, null when there is none. */
+/** Returns the pattern of the endpoint that matches a path, or null. */
 export function patternAt(app: FastifyInstance, path: ByteString): string | null {
   const found = app.findRoute({ method: treeMethod, url: treePath(path) }) as { readonly params: object } | null;
   if (found === null) return null;
@@ -111,7 +113,7 @@ export function redirect(method: string, path: ByteString, search: string): Answ
   return { status: 301, headers, body: new Body(`<a href="${escaped}">Moved Permanently</a>.\n\n`) };
 }
 
-/** Removes empty, `.` and `..` segments; a final slash stays. */
+/** Removes empty, `.` and `..` segments, and keeps a trailing slash. */
 function cleanPath(path: ByteString): ByteString {
   if (path.startsWith('/') && !/\/(?:\/|\.{1,2}(?:\/|$))/.test(path)) return path;
   const segments: string[] = [];
@@ -131,7 +133,7 @@ function encodePath(path: ByteString): string {
   );
 }
 
-/** Go's `unicode.IsPrint`: letters, marks, numbers, punctuation, symbols and the blank. */
+/** Implements Go's `unicode.IsPrint`: letters, marks, numbers, punctuation, symbols and the space. */
 function isPrintable(path: ByteString): boolean {
   return /^[\u0020-\u007e]*$/.test(path) || !/[^\p{L}\p{M}\p{N}\p{P}\p{S} ]/u.test(byteStringToUtf8(path));
 }

@@ -1,4 +1,4 @@
-/** Door of the HTTP API: the server, its options, and the contract with the agent it fronts. */
+/** The public exports of the HTTP API: the server, its options and the interface that the agent implements. */
 export {
   type AgentAcl,
   type AgentDoor,

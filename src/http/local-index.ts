@@ -1,7 +1,7 @@
 import { sleep } from '../interfaces/index.ts';
 /**
- * Blocking queries about what only this agent knows. Their index is no log index: it rises when something here has changed
- * and begins anew with the process, so a query blocks only while it is exactly the present one.
+ * Implements blocking queries on state that is local to this agent. The index is not a Raft index. It increases with
+ * each change and resets when the process restarts, so a query blocks only while its index equals the current one.
  */
 import type { Indexed } from '../lib/index.ts';
 import type { Api } from './endpoint-context.ts';
@@ -9,12 +9,12 @@ import { parseIndex, parseWaitMs } from './read-options.ts';
 import type { ApiRequest } from './request.ts';
 import type { Header } from './response.ts';
 
-/** Waits are lengthened by up to this part, so that clients which started together do not return together. */
+/** Jitter adds up to 1/16 of the wait time, so that clients that started together do not time out together. */
 const waitJitterDivisor = 16;
 
 /**
- * Waits while the client knows the present index and its time is not over.
- * @returns the header that tells the index now
+ * Blocks while the requested index is current and the wait time has not expired.
+ * @returns the `X-Consul-Index` header with the current index.
  */
 export async function newIndex(api: Api, request: ApiRequest, sources: readonly Indexed[]): Promise<Header> {
   const waitMs = parseWaitMs(request);
@@ -23,12 +23,12 @@ export async function newIndex(api: Api, request: ApiRequest, sources: readonly 
   return ['X-Consul-Index', String(indexOf(sources))];
 }
 
-/** Each one's rises, so the sum does. */
+/** Each source's index only increases, so the sum does too. */
 function indexOf(sources: readonly Indexed[]): number {
   return sources.reduce((sum, { index }) => sum + index, 0) || 1;
 }
 
-/** Waits until one of them has something else to tell, or the time is over; rejects when the client goes. */
+/** Waits until a source changes or the wait time expires. Rejects if the client disconnects. */
 async function change(
   { options, clock, random }: Api,
   request: ApiRequest,

@@ -1,58 +1,61 @@
-/** What can be configured about the HTTP API, and the defaults. */
+/** The options of the HTTP API and their defaults. */
 import type { TlsOptions } from './transport/tls-acceptor.ts';
 
 export interface UiOptions {
-  /** With slashes at both ends, as `/ui/`. */
+  /** Has a leading and a trailing slash, as in `/ui/`. */
   readonly contentPath: string;
-  /** Directory of another interface's files; "" = our own. */
+  /** The directory of a custom UI, or "" for the built-in UI. */
   readonly dir: string;
-  /** Where the files of our own are. */
+  /** The directory of the built-in UI. */
   readonly builtInDir: string;
-  /** For lines to copy; 0 = DNS is off. */
+  /** The port shown in example commands, or 0 if DNS is disabled. */
   readonly dnsPort: number;
   readonly version: string;
 }
 
-/** What can be configured about the HTTP API; the agent fills this from its own configuration. */
+/** The options of the HTTP API. The agent derives them from its configuration. */
 export interface HttpOptions {
   readonly datacenter: string;
-  /** Indent every JSON answer, as `-dev` does. */
+  /** Whether every JSON response is indented, as with `-dev`. */
   readonly pretty: boolean;
   /** `http_config.response_headers`. */
   readonly responseHeaders: Readonly<Record<string, string>>;
   /** `http_config.block_endpoints`: path prefixes. */
   readonly blockEndpoints: readonly string[];
-  /** `http_config.allow_write_http_from`: CIDR ranges; empty = everyone. */
+  /** `http_config.allow_write_http_from`: CIDR ranges. An empty list allows all addresses. */
   readonly allowWriteHttpFrom: readonly string[];
-  /** `http_config.allowed_origins`: web pages that may use the API, and names that browsers may give this agent. */
+  /**
+   * `http_config.allowed_origins`: the origins that may use the API, and the host names that browsers may use for this
+   * agent.
+   */
   readonly allowedOrigins: readonly string[];
-  /** `http_config.use_cache`: whether `?cached` is looked at. */
+  /** `http_config.use_cache`: whether `?cached` has an effect. */
   readonly useCache: boolean;
-  /** `limits.http_max_conns_per_client`; 0 = no limit. Changed by a reload for new connections. */
+  /** `limits.http_max_conns_per_client`, or 0 for no limit. After a reload it applies to new connections. */
   readonly maxConnsPerClient: number;
   /** `limits.kv_max_value_size`, bytes. */
   readonly kvMaxValueSize: number;
-  /** `limits.txn_max_req_len`, bytes; the limit of a value counts where that is larger. */
+  /** `limits.txn_max_req_len`, in bytes. `kvMaxValueSize` applies instead if it is larger. */
   readonly txnMaxRequestSize: number;
-  /** `discovery_max_stale`; 0 = catalog and health reads go to the leader unless asked otherwise. */
+  /** `discovery_max_stale`. With 0, catalog and health reads go to the leader by default. */
   readonly discoveryMaxStaleMs: number;
   /** `disable_http_unprintable_char_filter`. */
   readonly disableUnprintableFilter: boolean;
-  /** `translate_wan_addrs`: only the header is the HTTP layer's. */
+  /** `translate_wan_addrs`. */
   readonly translateWanAddrs: boolean;
   /** `disable_coordinates`. */
   readonly disableCoordinates: boolean;
-  /** `domain` of the DNS front, for names that answers contain. */
+  /** The DNS `domain`, for the DNS names in responses. */
   readonly dnsDomain: string;
-  /** null without a UI. Not changed by a reload. */
+  /** Null if the UI is disabled. A reload does not change it. */
   readonly ui: UiOptions | null;
-  /** `enable_debug`: profiles without ACLs. */
+  /** `enable_debug`: allows profiling while ACLs are disabled. */
   readonly enableDebug: boolean;
-  /** For HTTPS listeners; null when there is none. */
+  /** The settings of HTTPS listeners, or null if there are none. */
   readonly tls: TlsOptions | null;
-  /** Wait of a blocking query that does not say how long (`default_query_time`). */
+  /** The default wait time of a blocking query (`default_query_time`). */
   readonly defaultQueryTimeMs: number;
-  /** Longest wait a blocking query may ask for (`max_query_time`). */
+  /** The maximum wait time of a blocking query (`max_query_time`). */
   readonly maxQueryTimeMs: number;
 }
 

@@ -1,30 +1,31 @@
 /**
- * Keeps web pages from using the agent through the browser of somebody who can reach it. A page of another origin is
- * told by what browsers say of it, and refused unless the configuration allows it. A page whose own name was made to
- * point here (DNS rebinding) looks like one of ours: it is told by that name. What is no browser is never refused.
+ * Prevents web pages from using the agent through the browser of a user who can reach it. Cross-origin requests are
+ * detected by the headers that browsers add, and are rejected unless the configuration allows the origin. With DNS
+ * rebinding a request looks same-origin, so the `Host` header is checked too. Clients that are not browsers are never
+ * rejected.
  *
- * Pages cannot change `Origin`, `Host`, `Connection` and `Sec-Fetch-*`, all else they can. Browsers leave the last out
- * for plain HTTP at other names than localhost, where a page may read its own origin without an `Origin` either; what
- * tells a browser then is `Accept-Language`, which it always sends. Node's fetch sends that too, with `Sec-Fetch-Mode`.
+ * Pages can set any header except `Origin`, `Host`, `Connection` and `Sec-Fetch-*`. Browsers omit `Sec-Fetch-*` for
+ * plain HTTP to hosts other than localhost, and same-origin reads have no `Origin` either. A browser is then recognized
+ * by `Accept-Language`, which it always sends. Node's fetch also sends that header, but together with `Sec-Fetch-Mode`.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIP } from 'node:net';
 
 export interface OriginSettings {
   readonly nodeName: string;
-  /** Of our DNS, without dots around it. */
+  /** The agent's DNS domain, without leading or trailing dots. */
   readonly dnsDomain: string;
   /** `http_config.allowed_origins`: `https://host:port`, `host`, `null` for files, or `*`. */
   readonly allowedOrigins: readonly string[];
-  /** `http_config.response_headers`, which may allow an origin in the browser's own way. */
+  /** `http_config.response_headers`, which may allow an origin with `Access-Control-Allow-Origin`. */
   readonly responseHeaders: Readonly<Record<string, string>>;
 }
 
-/** `granted`: the browser is to be told that this origin may read the answer. */
+/** `granted` is the origin to return in `Access-Control-Allow-Origin`. Null allows the request without CORS headers. */
 export type Verdict = { readonly refusal: string } | { readonly granted: string } | null;
 
 const anyOrigin = '*';
-/** What browsers call the origin of files, and of pages that they trust with none. */
+/** The origin that browsers send for local files and sandboxed pages. */
 const noOrigin = 'null';
 const allowHeader = 'access-control-allow-origin';
 
@@ -32,7 +33,7 @@ export class Origins {
   readonly #nodeName: string;
   readonly #domain: string;
   readonly #allowed: ReadonlySet<string>;
-  /** Of `response_headers`; "" when there is none. */
+  /** The origin that `response_headers` allows, or "". */
   readonly #configured: string;
 
   constructor({ nodeName, dnsDomain, allowedOrigins, responseHeaders }: OriginSettings) {
@@ -43,7 +44,7 @@ export class Origins {
     this.#configured = header === undefined ? '' : normalised(header[1]);
   }
 
-  /** @param isEncrypted whether the browser has seen a certificate for the name that it asked for. */
+  /** @param isEncrypted whether the connection uses TLS, in which case the browser has verified the host name. */
   judge(method: string, headers: IncomingHttpHeaders, isEncrypted: boolean): Verdict {
     if (!isBrowser(headers)) return null;
     const host = headers.host ?? '';
@@ -59,16 +60,17 @@ export class Origins {
   #isOurName(host: string): boolean {
     const name = hostnameOf(host);
     if (name === this.#nodeName || /^(?:.*\.)?localhost$/.test(name) || isIP(name) !== 0) return true;
-    // Nobody outside can own a name without a dot (`portolan` in a compose project), or one of our own DNS.
+    // An outsider cannot register a name without a dot (`portolan` in a Compose project) or a name in the agent's DNS
+    // domain.
     if (!name.includes('.') || name.endsWith(`.${this.#domain}`)) return true;
-    // Before a proxy with TLS the browser has said https.
+    // Behind a TLS-terminating proxy, the browser's scheme is https.
     return ['http', 'https'].some((scheme) => {
       const origin = normalised(`${scheme}://${host}`);
       return this.#configured === origin || this.#allows(origin);
     });
   }
 
-  /** @param page normalised. */
+  /** @param page a normalized origin. */
   #allows(page: string): boolean {
     if (this.#allowed.has(anyOrigin)) return true;
     const [, host = ''] = page.split('://');
@@ -79,19 +81,22 @@ export class Origins {
 export function isBrowser(headers: IncomingHttpHeaders): boolean {
   if (headers.origin !== undefined || headers['sec-fetch-site'] !== undefined) return true;
   if (headers['accept-language'] === undefined || headers['sec-fetch-mode'] !== undefined) return false;
-  // Proxies change the one, pages the other.
+  // Proxies can change `Connection` and pages can change `User-Agent`, so either one is sufficient.
   return headers.connection?.toLowerCase() === 'keep-alive' || headers['user-agent']?.startsWith('Mozilla/') === true;
 }
 
-/** The origin of the page that asks when it is another than the agent's own, "" when it does not say which; else null. */
+/**
+ * Returns the origin of a cross-origin request, "" if that origin is unknown, or null if the request is not
+ * cross-origin.
+ */
 function foreignPage(method: string, headers: IncomingHttpHeaders, host: string): string | null {
   const { origin, referer } = headers;
   const site = headers['sec-fetch-site'];
-  // The address bar and bookmarks are `none`.
+  // Browsers send `none` for the address bar and bookmarks.
   if (site === 'same-origin' || site === 'none') return null;
   if (origin !== undefined) return isOriginOf(host, origin) ? null : normalised(origin);
   if (site === undefined) return null;
-  // Whoever follows a link sees the answer; the page with the link does not.
+  // When a user follows a link, the linking page cannot read the response.
   if (method === 'GET' && headers['sec-fetch-mode'] === 'navigate' && headers['sec-fetch-dest'] === 'document') {
     return null;
   }
@@ -100,11 +105,11 @@ function foreignPage(method: string, headers: IncomingHttpHeaders, host: string)
 
 function isOriginOf(host: string, origin: string): boolean {
   const url = parsed(origin);
-  // The usual port may be left out or not.
+  // The default port may be explicit or omitted.
   return url !== null && host !== '' && parsed(`${url.protocol}//${host}`)?.host === url.host;
 }
 
-/** In lower case, without the scheme's own port and a final slash; names of hosts stay what they are. */
+/** Lowercases an origin and removes a default port and a trailing slash. Bare host names are not turned into URLs. */
 function normalised(origin: string): string {
   const text = origin.trim().toLowerCase().replace(/\/$/, '');
   const url = text.includes('://') ? parsed(text) : null;
@@ -115,7 +120,7 @@ function parsed(url: string): URL | null {
   return URL.canParse(url) ? new URL(url) : null;
 }
 
-/** Without port, brackets and a final dot. */
+/** Strips the port, IPv6 brackets and a trailing dot. */
 function hostnameOf(host: string): string {
   const [, v6, name = ''] = /^(?:\[([^\]]*)\]|([^:]*))/.exec(host.toLowerCase()) ?? [];
   return v6 ?? name.replace(/\.$/, '');

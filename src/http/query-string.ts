@@ -1,6 +1,6 @@
 /**
- * The query part of a URL as Go's `url.ParseQuery` reads it: `&` and `;` separate, `+` is a blank, a name may come
- * several times, and a wrong percent escape spoils the whole query. Values are kept as bytes, because KV separators are.
+ * Parses a query string like Go's `url.ParseQuery`: `&` and `;` are separators, `+` is a space, a name can repeat, and
+ * an invalid percent escape invalidates the whole query. Values are stored as bytes, because KV separators are bytes.
  */
 import { type ByteString, byteStringToUtf8 } from '../lib/index.ts';
 
@@ -31,7 +31,7 @@ export class Query {
     return new Query(values);
   }
 
-  /** Whether nothing was asked. */
+  /** Whether there are no parameters. */
   get isEmpty(): boolean {
     return this.#values.size === 0;
   }
@@ -40,7 +40,7 @@ export class Query {
     return [...this.#values.keys()];
   }
 
-  /** Whether the name is there, with any value: that is what counts for flags such as `recurse`. */
+  /** Returns whether the parameter is present with any value, which is how flags such as `recurse` are set. */
   has(name: string): boolean {
     return this.#values.has(name);
   }
@@ -61,7 +61,7 @@ export class Query {
     return (this.#values.get(name) ?? []).map(byteStringToUtf8);
   }
 
-  /** The whole query again, ordered by name, as Go's `Values.Encode` writes it. */
+  /** Encodes the query sorted by name, like Go's `Values.Encode`. */
   encode(): string {
     return [...this.#values.keys()]
       .sort()

@@ -1,5 +1,6 @@
 /**
- * The parameters every read understands, in Consul's order of checks, and the headers that answer them.
+ * Parses the query parameters that all reads share, in Consul's validation order, and builds the matching response
+ * headers.
  */
 import { GoDurationError, parseGoDuration, parseGoDurationMs } from '../codec/index.ts';
 import type {
@@ -22,30 +23,30 @@ import { type Header, HttpError } from './response.ts';
 export type Consistency = 'leader' | 'stale' | 'consistent';
 
 export interface ReadOptions {
-  /** For the request of a named call. */
+  /** The fields for the RPC request. */
   readonly query: QueryOptions & { readonly Datacenter: string };
   readonly consistency: Consistency;
-  /** A stale answer older than this is asked for once more, from the leader; 0 = any age will do. */
+  /** A stale result older than this is read again from the leader. 0 accepts any age. */
   readonly maxStaleMs: number;
-  /** `?cached`, and the cache is in use. */
+  /** Whether `?cached` is set and the agent cache is enabled. */
   readonly cached: boolean;
-  /** What `Cache-Control` asks of a cached answer. */
+  /** The `Cache-Control` directives for a cached read. */
   readonly control: CacheControl;
 }
 
-/** `dc` or the agent's own datacenter, and the token. */
+/** Returns the token and the datacenter, which is `dc` or the agent's own. */
 export function parseTarget(request: ApiRequest, options: HttpOptions): WriteRequest {
   const { token } = request;
   const Datacenter = request.query.get('dc') || options.datacenter;
   return token === '' ? { Datacenter } : { Datacenter, Token: token };
 }
 
-/** @throws HttpError 400 with the text of the first parameter that is wrong. */
+/** @throws HttpError 400 for the first invalid parameter. */
 export function parseReadOptions(request: ApiRequest, options: HttpOptions): ReadOptions {
   const { query } = request;
   const target = parseTarget(request, options);
   const cacheControl = request.header('cache-control');
-  // Most requests ask for nothing special.
+  // Most requests use only the defaults.
   if (query.isEmpty && cacheControl === '' && !(options.discoveryMaxStaleMs > 0)) {
     return { query: target, consistency: 'leader', maxStaleMs: 0, cached: false, control: noControl };
   }
@@ -73,7 +74,7 @@ export function parseReadOptions(request: ApiRequest, options: HttpOptions): Rea
   const control = parseCacheControl(cacheControl);
   const wait = parseWaitMs(request);
   const restMs = request.waitedMs === 0 ? wait : restOf(wait, request.waitedMs, options);
-  // No index of the state comes near 2^53; beyond it all of them mean the same.
+  // No real index approaches 2^53, so all larger values are equivalent.
   const index = Math.min(Number(parseIndex(query.get('index'))), Number.MAX_SAFE_INTEGER);
   return {
     query: {
@@ -91,7 +92,7 @@ export function parseReadOptions(request: ApiRequest, options: HttpOptions): Rea
   };
 }
 
-/** What is left of a wait; never 0, which would be the default. */
+/** Returns the remaining wait time. It is at least 1 ms, because 0 would select the default. */
 function restOf(waitMs: number, waitedMs: number, { defaultQueryTimeMs, maxQueryTimeMs }: HttpOptions): number {
   return Math.max(1, Math.min(waitMs || defaultQueryTimeMs, maxQueryTimeMs) - waitedMs);
 }
@@ -113,17 +114,18 @@ function durationMs(text: string, problem: string): number {
 
 const uint64Max = 2n ** 64n - 1n;
 
-/** `index`: any 64-bit number; 0 when it is not given. */
+/** Parses `index` as an unsigned 64-bit integer. Returns 0 if it is omitted. */
 export function parseIndex(text: string): bigint {
   if (text === '') return 0n;
-  // Reading a number takes the square of its length, and the client chose it: long ones are refused unread.
+  // Parsing a BigInt takes quadratic time and the client controls the length, so long numbers are rejected before
+  // parsing.
   if (!/^0*\d{1,20}$/.test(text) || BigInt(text) > uint64Max) throw new HttpError(400, 'Invalid index');
   return BigInt(text);
 }
 
 const noControl: CacheControl = {};
 
-/** Read on every request, cached or not: a bad value is refused everywhere. */
+/** The header is parsed for uncached reads too, so an invalid value is always rejected. */
 function parseCacheControl(header: string): CacheControl {
   if (header === '') return noControl;
   const control: { -readonly [K in keyof CacheControl]: CacheControl[K] } = {};
@@ -147,7 +149,7 @@ function secondsMs(text: string): number {
   throw new HttpError(400, 'Invalid Cache-Control header.');
 }
 
-/** `near`, as the call's Source. */
+/** Converts `near` to the RPC's `Source`. */
 export function parseSource(request: ApiRequest, agent: AgentDoor): { readonly Source?: QuerySource } {
   const near = request.query.get('near');
   if (near === '') return {};
@@ -165,13 +167,13 @@ export function parseNodeMeta(request: ApiRequest): { readonly NodeMetaFilters?:
   return { NodeMetaFilters: filters };
 }
 
-/** Go's `strconv.ParseBool`; null when it is none of them. */
+/** Implements Go's `strconv.ParseBool`. Returns null for invalid input. */
 export function parseBool(text: string): boolean | null {
   if (['1', 't', 'T', 'true', 'TRUE', 'True'].includes(text)) return true;
   return ['0', 'f', 'F', 'false', 'FALSE', 'False'].includes(text) ? false : null;
 }
 
-/** What the headers before said; requests that follow each other mostly say the same. */
+/** Memoizes the last headers, because consecutive responses usually have the same metadata. */
 let lastMeta: Pick<QueryMeta, 'Index' | 'KnownLeader' | 'LastContact'> = {
   Index: -1,
   KnownLeader: false,
@@ -201,7 +203,7 @@ const effective: Readonly<Record<Consistency, Header>> = {
 
 const noMeta = metaHeaders({ Index: 1, LastContact: 0, KnownLeader: false }, null);
 
-/** A read that failed; its answer carries the headers of an empty result ("late meta"). */
+/** A failed read. As in Consul, its response carries the metadata headers of an empty result. */
 export class FailedRead extends Error {
   readonly headers: readonly Header[] = noMeta;
 
@@ -212,8 +214,8 @@ export class FailedRead extends Error {
 }
 
 /**
- * Makes a read and, when a stale answer is older than allowed, once more from the leader.
- * @throws FailedRead around whatever `call` throws.
+ * Runs a read, and repeats it on the leader if a stale result is older than allowed.
+ * @throws FailedRead that wraps any error from `call`.
  */
 export async function readWithMeta<R extends QueryMeta>(
   options: ReadOptions,
@@ -231,13 +233,13 @@ export async function readWithMeta<R extends QueryMeta>(
   }
 }
 
-/** Calls whose reply tells about itself. */
+/** The cacheable RPCs whose replies carry query metadata. */
 type CachedRead = { [M in CachedCall]: CachedReply<M>['reply'] extends QueryMeta ? M : never }[CachedCall];
 
 /**
- * Makes a read that knows `?cached`.
- * @returns the reply, and the headers that say where it came from; none when the cache was not asked.
- * @throws FailedRead around whatever the call throws.
+ * Runs a read that supports `?cached`.
+ * @returns the reply and the cache status headers, which are empty if the cache was not used.
+ * @throws FailedRead that wraps any error from the RPC.
  */
 export async function readPerhapsCached<M extends CachedRead>(
   { caller, cache }: { readonly caller: NamedCaller; readonly cache: CachedCaller },
@@ -251,7 +253,7 @@ export async function readPerhapsCached<M extends CachedRead>(
   readonly headers: readonly Header[];
 }> {
   if (!options.cached) {
-    // Every reply of these calls is about itself; the compiler cannot see it through M.
+    // Every reply of these RPCs has query metadata, but the compiler cannot infer that through M.
     const call = (query: ReadOptions['query']): Promise<CachedReply<M>['reply'] & QueryMeta> =>
       caller.call(method, requestOf(query), signal) as Promise<CachedReply<M>['reply'] & QueryMeta>;
     return { ...(await readWithMeta(options, call)), headers: [] };
@@ -264,7 +266,7 @@ export async function readPerhapsCached<M extends CachedRead>(
   }
 }
 
-/** Where a cached answer came from. */
+/** Returns the `X-Cache` and `Age` headers. */
 export function cacheHeaders({ hit, ageMs }: { readonly hit: boolean; readonly ageMs: number }): readonly Header[] {
   if (!hit) return [['X-Cache', 'MISS']];
   return [
@@ -273,7 +275,7 @@ export function cacheHeaders({ hit, ageMs }: { readonly hit: boolean; readonly a
   ];
 }
 
-/** Only a query that may block has to be ended when its client goes. */
+/** Only blocking queries need to be aborted when the client disconnects. */
 export function readSignal(request: ApiRequest, options: ReadOptions): AbortSignal | undefined {
   return options.query.MinQueryIndex === undefined ? undefined : request.signal;
 }

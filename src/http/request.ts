@@ -1,4 +1,4 @@
-/** A request as handlers see it: routed, with its query decoded; the body is read only when a handler asks for it. */
+/** The request object that handlers receive, with its decoded path and query. The body is read lazily. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock } from '../interfaces/index.ts';
@@ -8,7 +8,7 @@ import type { BodyLimit } from './transport/body-limits.ts';
 import { addressOf, type OnGone } from './transport/connections.ts';
 import { readBody } from './transport/read-body.ts';
 
-/** Why a wait for a client ended: it has gone, or has closed its half of the connection, or the server stops. */
+/** The client has disconnected or half-closed its connection, or the server is stopping. */
 export class ClientGone extends Error {
   constructor() {
     super('the client has gone or the HTTP server stops');
@@ -16,21 +16,21 @@ export class ClientGone extends Error {
   }
 }
 
-/** A request and its answer as Node.js has them. */
+/** The Node.js objects of a request and its response. */
 export interface HttpMessages {
   readonly incoming: IncomingMessage;
   readonly response: ServerResponse;
-  /** Kept, because a request whose body was given up has lost its own. */
+  /** Stored separately, because a request loses its `socket` when its body stream is destroyed. */
   readonly socket: Socket;
-  /** As the client wrote it. */
+  /** The method as the client sent it. */
   readonly method: string;
 }
 
-/** What requests need of the agent and of the server. */
+/** The dependencies that requests get from the agent and the server. */
 export interface RequestContext {
   readonly clock: Clock;
   readonly onGone: OnGone;
-  /** The agent's own token, for requests that bring none. */
+  /** The agent's default token, for requests that carry none. */
   readonly defaultToken: () => string;
   /** The limit of the route. */
   readonly bodyLimit: () => BodyLimit;
@@ -46,7 +46,7 @@ export class ApiRequest {
   readonly suffix: ByteString;
   readonly query: Query;
   readonly pretty: boolean;
-  /** How long its client has been kept waiting before it came here, as somebody else's question was to answer it, too. */
+  /** How long the request waited for a coalesced response before it was dispatched (ms). */
   readonly waitedMs: number;
   #signal: AbortSignal | null = null;
 
@@ -68,7 +68,7 @@ export class ApiRequest {
     return this.#messages.method;
   }
 
-  /** By which a long body is made in turns. */
+  /** The clock for time-slicing the encoding of a large body. */
   get clock(): Clock {
     return this.#context.clock;
   }
@@ -78,13 +78,13 @@ export class ApiRequest {
     return byteStringToUtf8(this.suffix);
   }
 
-  /** @param name in lower case. "" when it is not there. */
+  /** Returns a header's value, or "" if it is absent. */
   header(name: Lowercase<string>): string {
     const value = this.#messages.incoming.headers[name];
     return Array.isArray(value) ? value.join(', ') : (value ?? '');
   }
 
-  /** Address of the other end of the connection, "" when it has none or is gone. */
+  /** The client's address, or "" if the socket has none or is closed. */
   get remoteAddress(): string {
     return addressOf(this.#messages.socket);
   }
@@ -110,13 +110,13 @@ export class ApiRequest {
     return scheme.toLowerCase() === 'bearer' ? value : '';
   }
 
-  /** Whether the client has gone before its answer. */
+  /** Whether the client disconnected before the response was sent. */
   get abandoned(): boolean {
-    // Of a pipeline only the response whose turn it is learns of the end itself.
+    // With pipelining, only the active response is destroyed when the socket closes.
     return this.#messages.response.destroyed || this.#messages.socket.destroyed;
   }
 
-  /** Aborted with {@link ClientGone} when the client goes away before its answer, or the server stops. */
+  /** Aborts with {@link ClientDisconnectedError} if the client disconnects before the response or the server stops. */
   get signal(): AbortSignal {
     if (this.#signal === null) {
       const controller = new AbortController();
@@ -132,9 +132,9 @@ export class ApiRequest {
     return this.#signal;
   }
 
-  /** The body piece by piece, for who can take any size. */
+  /** The body as a stream without a size limit. */
   get pieces(): AsyncIterable<Uint8Array> {
-    // Who gives up half-way still has to answer, and the connection would go with the rest of the body.
+    // A handler that stops reading still has to respond, and destroying the stream would close the connection.
     return { [Symbol.asyncIterator]: () => this.#messages.incoming.iterator({ destroyOnReturn: false }) };
   }
 

@@ -1,6 +1,6 @@
 /**
- * Writes answers: the headers that belong to every answer of a known path, compression, streams, and one write for all
- * answers of a turn of the event loop.
+ * Writes responses. It adds the headers common to all endpoints, compresses bodies, handles streams, and batches the
+ * writes of one event loop iteration.
  */
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -15,7 +15,7 @@ import { endOf, hangUp, type OnGone } from './transport/connections.ts';
 import { answerLast } from './transport/lingering-close.ts';
 import { SlowReaders } from './transport/slow-readers.ts';
 
-/** Bytes a slow reader of a stream may be behind before lines are left out. */
+/** The unsent bytes of a stream above which further lines are dropped. */
 const streamBacklogBytesMax = 1024 * 1024;
 /** Shorter responses are not watched: Node.js stops reading requests when this many bytes are unsent. */
 const watchedBytesMin = 16 * 1024;
@@ -47,7 +47,7 @@ export class ReplyWriter {
     this.#common = commonHeaders(parts.options);
   }
 
-  /** What every answer of a known path carries. */
+  /** The headers of every endpoint response. */
   get common(): readonly Header[] {
     return this.#common;
   }
@@ -56,7 +56,10 @@ export class ReplyWriter {
     this.#common = commonHeaders(options);
   }
 
-  /** Counts a request and writes its answer, at the end of this turn of the event loop where it is whole. */
+  /**
+   * Records the request's metric and writes its response. A buffered response is written at the end of this event loop
+   * iteration.
+   */
   finish(exchange: Exchange, answer: Answer): void {
     const { response, socket, method, url, began, endpoint, recall } = exchange;
     if (recall !== null) this.#shortCut.made(recall);
@@ -74,7 +77,7 @@ export class ReplyWriter {
 
   #write(exchange: Exchange, answer: Answer): void {
     const { incoming, response, socket, endpoint } = exchange;
-    // Spelled out flat, as Node writes them without another look.
+    // Node.js writes a flat array of names and values without further processing.
     const headers: string[] = [];
     if (endpoint !== null) this.#addCommon(headers, answer);
     if (exchange.granted !== '') grant(headers, exchange);
@@ -108,7 +111,7 @@ export class ReplyWriter {
     this.#post(exchange, answer, headers, body);
   }
 
-  /** What every answer of a registered path carries; what the handler says wins. */
+  /** Adds the common headers that the handler did not set itself. */
   #addCommon(headers: string[], answer: Answer): void {
     for (const [name, value] of this.#common) {
       if (!answer.headers.some(([own]) => own === name)) headers.push(name, value);
@@ -116,8 +119,8 @@ export class ReplyWriter {
   }
 
   /**
-   * Answers of one turn of the event loop are written together at its end: the requests are read without a system call
-   * between them, and their clients are woken at once instead of one by one.
+   * Queues a response for the end of this event loop iteration. Requests are then processed without a write system call
+   * between them, and their clients wake together.
    */
   #post(exchange: Exchange, answer: Answer, headers: string[], body: Body | null): void {
     this.#outbox.push(() => this.#writeWhole(exchange, answer, headers, body));
@@ -138,7 +141,7 @@ export class ReplyWriter {
     const { recall } = exchange;
     if (recall !== null) {
       const metric = metricName(method, exchange.endpoint!);
-      // Others who wait for the same long answer get their own, one after the other.
+      // A large response is not shared. Each waiter gets its own, one after another.
       this.#shortCut.tell(
         recall,
         close === true || isLong ? null : { status, headers, body: whole?.bytes ?? null },
@@ -152,7 +155,7 @@ export class ReplyWriter {
     if (body === null) response.end();
     else if (isLong) this.#writePieces(response, slicesOf(body, this.#clock));
     else response.end(body.bytes);
-    // What a handler gave up reading; the next request is behind it.
+    // Discard the unread rest of the body, so that the next request can be parsed.
     if (!incoming.complete) incoming.resume();
   }
 
@@ -198,7 +201,10 @@ export class ReplyWriter {
   }
 }
 
-/** The system copies what it is given at once, as long as the client reads it: tens of megabytes hold up others. */
+/**
+ * Splits a body into time-sliced writes. The kernel copies data synchronously for as long as the client reads it, so
+ * one write of tens of megabytes would block the event loop.
+ */
 async function* slicesOf({ pieces }: Body, clock: Clock): AsyncGenerator<Uint8Array> {
   const pause = pacer(clock);
   for (const piece of pieces) {
@@ -209,9 +215,9 @@ async function* slicesOf({ pieces }: Body, clock: Clock): AsyncGenerator<Uint8Ar
   }
 }
 
-/** Lets the browser give the answer to a page of another origin, and the page ask with any header (Fetch standard). */
+/** Adds the CORS headers that let a cross-origin page read the response and send any header (Fetch standard). */
 function grant(headers: string[], { granted, method, incoming }: Exchange): void {
-  // One that is configured names somebody else; a browser takes one only.
+  // A configured header names a different origin, and browsers accept only one.
   for (let at = headers.length - 2; at >= 0; at -= 2) {
     if (headers[at] === 'Access-Control-Allow-Origin') headers.splice(at, 2);
   }
@@ -222,7 +228,7 @@ function grant(headers: string[], { granted, method, incoming }: Exchange): void
   if (asked !== undefined) headers.push('Access-Control-Allow-Headers', headerValue(asked));
 }
 
-/** Names with every word capitalised, as Go writes them. */
+/** Capitalizes each word of a header name, as Go does. */
 function canonicalName(name: string): string {
   return name
     .split('-')
@@ -230,9 +236,12 @@ function canonicalName(name: string): string {
     .join('-');
 }
 
-/** A token (RFC 9110 §5.6.2): others are left out, as the peer does; Node.js would end the process over them. */
+/**
+ * A valid header name (RFC 9110 §5.6.2). Other names are omitted, as in Consul, because Node.js would throw an uncaught
+ * error.
+ */
 const headerName = /^[\w!#$%&'*+.^`|~-]+$/;
-/** Headers that say where an answer ends: a value of somebody else's would cut it. */
+/** Headers that delimit the body. A configured value would truncate responses. */
 const framingHeaders: readonly string[] = ['Content-Length', 'Transfer-Encoding'];
 
 function commonHeaders(options: HttpOptions): readonly Header[] {
@@ -247,7 +256,7 @@ function commonHeaders(options: HttpOptions): readonly Header[] {
 
 const metricNames = new WeakMap<Endpoint, Map<string, readonly string[]>>();
 
-/** `http.GET.v1.kv._`: what varies in a path is `_`. */
+/** Returns a name such as `http.GET.v1.kv._`, where `_` replaces the variable part of the path. */
 function metricName(method: string, endpoint: Endpoint): readonly string[] {
   let byMethod = metricNames.get(endpoint);
   if (byMethod === undefined) metricNames.set(endpoint, (byMethod = new Map<string, readonly string[]>()));
@@ -259,12 +268,12 @@ function metricName(method: string, endpoint: Endpoint): readonly string[] {
   return name;
 }
 
-/** Tokens do not belong into the log. */
+/** Redacts tokens for the log. */
 function hideTokens(url: string): string {
   return url.replaceAll(/([?&;]token=)[^&;]*/g, '$1<hidden>');
 }
 
-/** `gzip` among the encodings, and not refused by `q=0`. */
+/** Returns whether `Accept-Encoding` lists `gzip` without `q=0`. */
 function acceptsGzip(header: string | string[] | undefined): boolean {
   if (typeof header !== 'string' || !header.includes('gzip')) return false;
   return header.split(',').some((coding) => {

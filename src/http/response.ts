@@ -1,6 +1,6 @@
 /**
- * What a handler gives back. Handlers decide status, headers and body; spelling, compression and the headers that
- * belong to every answer are the server's work.
+ * The responses that handlers return. A handler sets the status, headers and body. The server adds the common headers,
+ * compresses and serializes.
  */
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
@@ -9,19 +9,19 @@ import { encodeGoJson } from '../codec/index.ts';
 
 export type Header = readonly [name: string, value: string];
 
-/** Compressing less than this blocks the event loop shorter than a trip to the thread pool takes (bytes). */
+/** Up to this size (bytes), synchronous compression takes less time than a round trip to the thread pool. */
 const gzipSyncBytesMax = 16 * 1024;
-/** Fast, because answers are compressed for every request of the usual clients. */
+/** The fastest level, because common clients request compression every time. */
 const gzipOptions = { level: 1 };
 
-/** Bytes of a body that are written in one piece: it takes a fraction of a millisecond. */
+/** The largest single write (bytes), which takes a fraction of a millisecond. */
 export const bytesAtOnceMax = 512 * 1024;
 
-/** The bytes of an answer; may be shared by many answers, so the compressed form is made once. */
+/** A response body. Many responses can share one, so its compressed form is cached. */
 export class Body {
   /**
-   * One, unless the body is too long to be written at once. A copy of tens of megabytes in one piece would hold others
-   * up, and so much memory beside the heap makes V8 collect garbage.
+   * A single chunk, unless the body is too large for one write. Concatenating tens of megabytes would block the event
+   * loop, and that much external memory triggers garbage collection.
    */
   readonly pieces: readonly Uint8Array[];
   readonly length: number;
@@ -39,7 +39,7 @@ export class Body {
     }
   }
 
-  /** All in one piece; a copy where there are more. */
+  /** The whole body in one buffer, which is a copy if there are several chunks. */
   get bytes(): Uint8Array {
     return this.pieces.length === 1 ? this.pieces[0]! : Buffer.concat(this.pieces);
   }
@@ -67,9 +67,9 @@ export class Body {
   }
 }
 
-/** Where a streamed answer is written. */
+/** The destination of a streamed response. */
 export interface Sink {
-  /** False once the client reads slower than lines come: the caller should leave lines out. */
+  /** Returns false if the client reads too slowly, in which case the line is dropped. */
   write(text: string): boolean;
   /** Ends the stream and closes its connection. */
   close(): void;
@@ -80,11 +80,11 @@ export interface Answer {
   readonly headers: readonly Header[];
   readonly body: Body | null;
   /**
-   * Takes the place of `body`: an endless answer, whose headers go out at once and which is never compressed. Returns
-   * what is to be called when the client goes away.
+   * Replaces `body` with an endless, uncompressed stream whose headers are sent immediately. Returns the cleanup
+   * function to call when the client disconnects.
    */
   readonly stream?: (sink: Sink) => () => void;
-  /** Takes the place of `body`: an answer of any size, which is never compressed here. Cut off when it fails. */
+  /** Replaces `body` with an uncompressed stream of any size. The response is truncated if the stream fails. */
   readonly pieces?: AsyncIterable<Uint8Array>;
   /** Close the connection afterwards, because the rest of the request was not read. */
   readonly close?: boolean;
@@ -94,8 +94,8 @@ export const textType = 'text/plain; charset=utf-8';
 const jsonHeader: Header = ['Content-Type', 'application/json'];
 
 /**
- * Any text as the value of a header: bytes as they are in UTF-8, blanks for what would end the line. Node.js refuses
- * others, at a point where only the process can end.
+ * Makes any text safe as a header value, by encoding it as UTF-8 and replacing control characters with spaces. Node.js
+ * would otherwise throw where the error cannot be handled, which ends the process.
  */
 export function headerValue(text: string): string {
   const bytes = Buffer.from(text).toString('latin1');
@@ -103,7 +103,7 @@ export function headerValue(text: string): string {
   return bytes.replaceAll(/[\0-\x08\x0a-\x1f\x7f]/g, ' ');
 }
 
-/** An answer without body. */
+/** Returns a response without a body. */
 export function empty(status = 200, headers: readonly Header[] = []): Answer {
   return { status, headers, body: null };
 }
@@ -113,7 +113,7 @@ export function text(status: number, content: string, headers: readonly Header[]
   return { status, headers: [['Content-Type', textType], ...headers], body: new Body(content) };
 }
 
-/** Something that knows the layout asked for: a request. */
+/** The JSON formatting that a request selects. */
 export interface WithLayout {
   readonly pretty: boolean;
 }
@@ -122,7 +122,7 @@ export function json(layout: WithLayout, value: unknown, headers: readonly Heade
   return jsonBody(new Body(encodeGoJson(value, layout)), headers, status);
 }
 
-/** Like {@link json}, of a value that was encoded before or, when it is long, is being encoded. */
+/** Like {@link json}, for a body that is already encoded or is still being encoded. */
 export function jsonBody(body: Body, headers?: readonly Header[], status?: number): Answer;
 export function jsonBody(body: Body | Promise<Body>, headers?: readonly Header[]): Answer | Promise<Answer>;
 export function jsonBody(
@@ -134,7 +134,7 @@ export function jsonBody(
   return { status, headers: [jsonHeader, ...headers], body };
 }
 
-/** A request that is refused: becomes a text answer. */
+/** An error that becomes a plain text response with the given status. */
 export class HttpError extends Error {
   readonly status: number;
   readonly headers: readonly Header[];
@@ -149,7 +149,7 @@ export class HttpError extends Error {
   }
 }
 
-/** Refusals of Consul's generic helper carry this prefix. */
+/** Creates a 400 error with the prefix of Consul's `BadRequestError`. */
 export function badRequest(message: string): HttpError {
   return new HttpError(400, `Bad request: ${message}`);
 }

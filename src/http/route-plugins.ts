@@ -1,4 +1,4 @@
-/** The plug-ins of the HTTP server, each with its endpoints and what holds for them alone. */
+/** The fastify plugins of the HTTP server. Each registers one group of endpoints with its guards. */
 import type { FastifyInstance, FastifyPluginCallback } from 'fastify';
 import type { Snapshots } from '../server/index.ts';
 import { guardOf } from './agent-acl.ts';
@@ -14,7 +14,7 @@ import { requireDeclared } from './route-permissions.ts';
 interface Parts {
   readonly api: Api;
   readonly dispatch: Dispatch;
-  /** Without it there is no `/v1/snapshot`. */
+  /** If undefined, `/v1/snapshot` is not served. */
   readonly snapshots: Snapshots | undefined;
 }
 
@@ -30,7 +30,7 @@ export const apiPlugin: FastifyPluginCallback<Parts> = (app, { api, dispatch, sn
   done();
 };
 
-/** The files of the UI, and the way to them. */
+/** The UI files, and the redirect from `/` to them. */
 export const uiPlugin: FastifyPluginCallback<Parts> = (app, { api, dispatch }, done) => {
   const { ui } = api.options();
   for (const endpoint of uiEndpoints(api)) register(app, dispatch, endpoint);

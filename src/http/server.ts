@@ -1,8 +1,8 @@
 import type { Duplex } from 'node:stream';
 /**
- * The HTTP server: fastify with its plug-ins, and the options in force. Fastify finds the route, runs hooks and handlers,
- * turns errors into refusals, and starts and stops. Not its own are the sockets, of which there are several kinds, and
- * the writing of answers, all of one turn of the event loop at once.
+ * Assembles the HTTP server from fastify, its plugins and the current options. Fastify routes requests, runs hooks and
+ * handlers, catches errors and manages start and stop. The listeners, of which there are several kinds, and the batched
+ * writing of responses are implemented outside fastify.
  */
 import { fastify, type FastifyInstance, type InjectOptions, type LightMyRequestResponse } from 'fastify';
 import type { Clock, Logger, Metrics, Random } from '../interfaces/index.ts';
@@ -24,29 +24,29 @@ import { type HttpListener, Listeners, type Unreadable } from './transport/liste
 
 export interface HttpServer {
   /**
-   * Opens the listeners; all or none.
-   * @returns the addresses in the order of the listeners, with the port chosen for port 0.
-   * @throws Error of the system, naming the address.
+   * Opens all listeners, or none if one fails.
+   * @returns the addresses in listener order, with the assigned port in place of port 0.
+   * @throws Error from the operating system, which names the address.
    */
   start(listeners: readonly HttpListener[]): Promise<readonly string[]>;
-  /** Ends blocking queries and streams at once, gives other answers a moment, closes everything. */
+  /** Aborts blocking queries and streams, gives other responses a grace period, and closes all connections. */
   stop(): Promise<void>;
-  /** Takes other options into force. */
+  /** Applies new options. */
   reload(options: HttpOptions): void;
-  /** Serves a connection that is no socket, for tests; after the start. */
+  /** Serves an in-memory connection, for tests. Call it after `start`. */
   accept(connection: Duplex): void;
-  /** Answers a request that comes over no socket, for tests. */
+  /** Handles a request without a socket, for tests. */
   inject(request: InjectOptions): Promise<LightMyRequestResponse>;
 }
 
 export function createHttpServer(parts: {
   readonly caller: NamedCaller;
   readonly cache: CachedCaller;
-  /** Without it there is no `/v1/snapshot`. */
+  /** If omitted, `/v1/snapshot` is not served. */
   readonly snapshots?: Snapshots;
   readonly agent: AgentDoor;
   readonly options: HttpOptions;
-  /** How long answers hold; without it none is remembered. */
+  /** Determines how long cached responses are valid. If omitted, nothing is cached. */
   readonly validity?: HttpValidity;
   readonly clock: Clock;
   readonly random: Random;
@@ -113,9 +113,9 @@ class Service implements HttpServer {
       routerOptions: { querystringParser: (text) => Query.parse(text) as unknown as Record<string, unknown> },
       schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
       exposeHeadRoutes: false,
-      // None waits for anything, and each route would have its timer at every start.
+      // No plugin is asynchronous, and a timeout would create a timer per route at every start.
       pluginTimeout: 0,
-      // Those that are under way when the server stops are answered.
+      // Requests that are in progress when the server stops get their normal response.
       return503OnClosing: false,
       genReqId: () => '',
     });

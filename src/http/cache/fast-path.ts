@@ -1,10 +1,11 @@
 /**
- * The short cut past Node's parser. On connections that ask for what may be remembered it reads each chunk first: a
- * question whose answer is known, or is being waited for by somebody else, goes no further.
+ * Serves a GET without Node's HTTP parser if it hits the response cache or matches a blocking query in flight. On
+ * connections that have requested a cacheable endpoint, the fast path reads each chunk before the parser does.
  *
- * It is taken only when the parser stands between two messages and every answer before is complete. The first is known
- * after a chunk that was one whole GET and was read by the parser as exactly that, or when the first request was all that had
- * come on a connection (raw-request.ts). It is in doubt again with everything else the parser gets.
+ * The fast path applies only when the parser is between two messages and all earlier responses are complete. The parser
+ * is known to be between messages after a chunk that was exactly one GET and was parsed as such, or when the first
+ * request accounts for all bytes received on the connection (raw-request.ts). Any other input makes its state unknown
+ * again.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -16,12 +17,13 @@ import { isAllThatCame, isReadAs, mayBeQuestion, type Question, questionIn } fro
 import { wholeAnswer } from './raw-response.ts';
 import { type Recall, type Remembered, RememberedAnswers } from './response-cache.ts';
 
-/** What the server counts of queries that come to it. */
+/** The metric with which the server counts incoming queries. */
 const queryCounter: readonly string[] = ['rpc', 'query'];
 
 /**
- * How long a question may stand beside another one that is about to be answered (ms). When thousands leave who have waited
- * for longer, none of them is worth a look at the state.
+ * If a client half-closes its connection, its coalesced request still runs if it has waited less than this (ms),
+ * because the response may be imminent. The limit avoids a state read per client when thousands of long-waiting clients
+ * disconnect.
  */
 const atOnceMs = 100;
 
@@ -46,17 +48,17 @@ export class ShortCut {
     this.#outbox = new Outbox(this.#parts);
   }
 
-  /** Sees every request that the parser has read, before anybody answers it. */
+  /** Called for every parsed request before it is handled. */
   see(incoming: IncomingMessage, response: ServerResponse): void {
     this.#lines.get(incoming.socket)?.see(incoming, response);
   }
 
-  /** How long the client of a request has waited before the parser got it (ms). */
+  /** Returns how long the client had waited before the parser received its request (ms). */
   waitedMs(incoming: IncomingMessage): number {
     return this.#parts.answers.questionOf(incoming)?.waitedMs ?? 0;
   }
 
-  /** A request goes to its endpoint, whose answers may be remembered. */
+  /** Called before a request is passed to a cacheable endpoint. */
   begin(exchange: Exchange, kind: Recall['kind'], asked: ApiRequest): void {
     const { incoming, response, method } = exchange;
     const { answers, queries } = this.#parts;
@@ -68,14 +70,14 @@ export class ShortCut {
     } else if (answers.edition(kind) !== undefined) this.#open(exchange);
   }
 
-  /** The answer has been made. */
+  /** Called once the response has been computed. */
   made(recall: Recall): void {
     this.#parts.queries.close(recall);
   }
 
   /**
-   * The answer is written.
-   * @param answer null when the connection is closed behind it.
+   * Called when the response is written.
+   * @param answer null if the connection closes after the response.
    */
   tell(
     recall: Recall,
@@ -84,7 +86,7 @@ export class ShortCut {
   ): void {
     const { answers, queries, clock, metrics } = this.#parts;
     if (answer === null) return void queries.answer(recall, null);
-    // Most are neither remembered nor waited for by others.
+    // Most responses are neither cached nor shared with waiters.
     if (!queries.isShared(recall) && !answers.wants(recall, answer.status, answer.body)) return;
     const whole = wholeAnswer(answer.status, answer.headers, answer.body, Math.floor(clock.wallMs() / 1000));
     if (whole !== null) answers.keep(recall, whole, metric);
@@ -93,30 +95,30 @@ export class ShortCut {
     if (waitsMs.length > 0) metrics.count(queryCounter, waitsMs.length);
   }
 
-  /** Whether a connection on which nothing seems to happen waits for an answer. */
+  /** Returns whether an apparently idle connection is waiting for a coalesced response. */
   isWaiting(socket: Socket): boolean {
     return this.#lines.get(socket)?.isStanding === true;
   }
 
-  /** Other options are in force. */
+  /** Clears the cache after the options have changed. */
   reload(): void {
     this.#parts.answers.clear();
   }
 
-  /** Writes what is to be written; the server stops. */
+  /** Flushes pending responses and closes waiting connections when the server stops. */
   end(): void {
     this.#outbox.flush();
     this.#parts.queries.end();
   }
 
   /**
-   * From now on reads what comes on a connection before the parser does. Not sooner than it is of use: Node.js has a quicker
-   * way for connections on which nobody else listens.
+   * Starts reading a connection's chunks before the parser does. This is deferred until it is useful, because Node.js
+   * has a faster code path for sockets without other `data` listeners.
    */
   #open(exchange: Exchange): void {
     const { socket, response } = exchange;
     if (this.#lines.has(socket)) return;
-    // Listeners of this event get chunks, whatever their type says.
+    // `data` listeners receive chunks, although `listeners()` is typed more loosely.
     const [parse, ...others] = socket.listeners('data') as ((chunk: Buffer) => void)[];
     if (parse === undefined || others.length > 0) return;
     const line = new Line(socket, parse, this.#parts, this.#outbox);
@@ -125,7 +127,7 @@ export class ShortCut {
   }
 }
 
-/** Answers of one turn of the event loop are written together at its end, as all others are (response-writer.ts). */
+/** Batches the cached responses of one event loop iteration and writes them at its end, as response-writer.ts does. */
 class Outbox {
   readonly #parts: Parts;
   #ready: { readonly line: Line; readonly answer: Remembered }[] = [];
@@ -165,14 +167,14 @@ class Line implements Bystander {
   readonly #answers: RememberedAnswers;
   readonly #queries: SharedQueries;
   readonly #outbox: Outbox;
-  /** What the parser gets at this moment, if it is one whole GET. */
+  /** The chunk being parsed, if it is exactly one GET. */
   #given: Question | null = null;
-  /** The same, as the parser has read it. */
+  /** The parser's result for that chunk. */
   #read: IncomingMessage | null = null;
   #isParserBetween = false;
   #response: ServerResponse | null = null;
   beside: Flight | null = null;
-  /** Whether an answer has not been written yet. */
+  /** Whether a cached response is queued but not yet written. */
   isUnwritten = false;
 
   constructor(socket: Socket, parse: (chunk: Buffer) => void, { answers, queries }: Parts, outbox: Outbox) {
@@ -183,14 +185,14 @@ class Line implements Bystander {
     this.#outbox = outbox;
     socket.on('data', this.#take);
     socket.removeListener('data', parse);
-    // Node.js closes its half when the client has, unless it knows of an answer that is under way.
+    // Node.js closes the socket when the client half-closes it, unless Node.js itself has a response in progress.
     socket.prependListener('end', () => this.#clientIsDone());
     socket.once('close', () => void queries.leave(this));
   }
 
   /**
-   * The parser has read a request before this was here.
-   * @param isAll whether it is whole, and nothing came behind it.
+   * Records the request that was parsed before the fast path attached to the connection.
+   * @param isAll whether the request is complete and no bytes followed it.
    */
   begin(response: ServerResponse, isAll: boolean): void {
     this.#response = response;
@@ -222,7 +224,7 @@ class Line implements Bystander {
 
   readonly #take = (chunk: Buffer): void => {
     const own = this.#queries.leave(this);
-    // Who goes on asking while an answer is waited for is served in turn, and that the parser's side does.
+    // Pipelined requests must be handled in order, so the waiting request goes to the parser first.
     if (own !== undefined) this.ask(own);
     else if (mayBeQuestion(chunk) && this.#isIdle()) {
       const known = this.#answers.find(chunk);
@@ -236,7 +238,7 @@ class Line implements Bystander {
     this.#parseNext(chunk, text === null ? null : { bytes: chunk, text, waitedMs: 0, isLeft: false });
   };
 
-  /** Whether nothing is under way here but what the outbox has. */
+  /** Returns whether no request is in progress, apart from queued cached responses. */
   #isIdle(): boolean {
     if (!this.#isParserBetween || this.#socket.writableNeedDrain) return false;
     return this.#response === null || this.#response.destroyed;
@@ -248,7 +250,7 @@ class Line implements Bystander {
     this.#read = null;
     this.#parse(chunk);
     this.#given = null;
-    // Set within the call above.
+    // The `#parse` call above sets this field, which TypeScript cannot see.
     const read = this.#read as IncomingMessage | null;
     this.#isParserBetween = read?.complete === true;
     this.#read = null;
@@ -257,7 +259,7 @@ class Line implements Bystander {
   #clientIsDone(): void {
     if (this.isUnwritten) this.#outbox.flush();
     const own = this.#queries.leave(this);
-    // It waits for nothing any more, but is told what can be told at once.
+    // The request can no longer block, but it still gets a response if one is available immediately.
     if (own !== undefined && own.waitedMs < atOnceMs) this.ask(own);
   }
 }

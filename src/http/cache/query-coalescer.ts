@@ -1,11 +1,11 @@
 /**
- * Blocking queries that many ask alike between two writes are asked once. The first of them goes to its endpoint, the
- * others only stand beside it, and all get the same bytes when its answer is there. When the one that was asked for all goes
- * away, the next is asked for the rest.
+ * Coalesces identical blocking queries that arrive between two writes. The first request (the leader of a flight) goes
+ * to its endpoint. The others wait and receive the same response bytes. If the leader's client disconnects, the next
+ * waiter becomes the leader.
  *
- * An answer that says only that the time is over is for those whose own time is over. For the others the oldest of them is
- * asked anew, for what is left of its time. One of a lower index than they know says more: the state was replaced, and what
- * they know of it is void.
+ * A timeout response goes only to waiters whose own wait time has expired. The oldest remaining waiter then runs as the
+ * new leader for the rest of its wait time. A response with an index below the requested one goes to all waiters,
+ * because it means that the state was replaced and their data is invalid.
  */
 import type { ServerResponse } from 'node:http';
 import type { Clock } from '../../interfaces/index.ts';
@@ -13,27 +13,30 @@ import type { Question } from './raw-request.ts';
 import type { WholeAnswer } from './raw-response.ts';
 import type { Recall, RememberedAnswers } from './response-cache.ts';
 
-/** A connection whose question may stand beside another one. */
+/** A connection whose request can wait for the response to an identical request. */
 export interface Bystander {
-  /** What it stands beside, null for nothing. Kept here, as all of thousands come and go at once. */
+  /**
+   * The flight that the connection has joined, or null. It is stored here because thousands of waiters join and leave
+   * at once.
+   */
   beside: Flight | null;
-  /** Writes an answer; the question is settled. */
+  /** Writes the response, which completes the request. */
   answer(bytes: Buffer): void;
-  /** Lets the parser have the question. */
+  /** Passes the request to the HTTP parser. */
   ask(question: Question): void;
   /** Closes the connection. */
   end(): void;
 }
 
-/** A question that is asked for all who stand beside it. */
+/** A blocking query in progress whose response is shared with its waiters. */
 export class Flight {
   readonly question: Question;
   readonly waitMs: number;
-  /** In force when it was asked. */
+  /** The cache generation when the query started. */
   readonly edition: number;
-  /** When the client that was asked for all began to wait (monotonic ms). */
+  /** When the leader's client began to wait (monotonic ms). */
   readonly sinceMs: number;
-  /** When each began to wait, in the order in which they came. */
+  /** The time at which each waiter began to wait, in arrival order. */
   readonly bystanders = new Map<Bystander, number>();
 
   constructor({ question, waitMs, edition }: Recall, sinceMs: number) {
@@ -47,10 +50,10 @@ export class Flight {
 export class SharedQueries {
   readonly #answers: Pick<RememberedAnswers, 'edition'>;
   readonly #clock: Clock;
-  /** Those that others may still join. */
+  /** The flights that still accept waiters, by request text. */
   readonly #open = new Map<string, Flight>();
   readonly #asked = new WeakMap<Recall, Flight>();
-  /** Those that are not answered yet. */
+  /** The flights that have no response yet. */
   readonly #flights = new Set<Flight>();
   #ended = false;
 
@@ -59,37 +62,38 @@ export class SharedQueries {
     this.#clock = parts.clock;
   }
 
-  /** A query that may block is about to be asked: others may join it. */
+  /** Opens a flight for a blocking query that is about to run. */
   begin(recall: Recall, response: ServerResponse): void {
     const { text, waitedMs, isLeft } = recall.question;
     if (recall.index === 0 || recall.kind !== 'cluster') return;
-    // Nobody joins one of another edition any more; and who is left has others behind it, whose time is over before that of
-    // newer ones.
+    // Start a new flight if the open one is from an older cache generation, or if this request inherits waiters, whose
+    // wait times expire before those of newer requests.
     if (!isLeft && this.#open.get(text)?.edition === recall.edition) return;
     const flight = new Flight(recall, this.#clock.monotonicMs() - waitedMs);
     this.#open.set(text, flight);
     this.#asked.set(recall, flight);
     this.#flights.add(flight);
-    // Also after its answer, when there is nothing left to do.
+    // This also fires after a normal response, when it has no effect.
     response.once('close', () => this.#settle(recall, null));
   }
 
-  /** @returns whether the question stands beside the same one of somebody else from now on. */
+  /** Adds a waiter to the open flight of an identical request. Returns false if there is none. */
   join(bystander: Bystander, bytes: Buffer): boolean {
     if (this.#open.size === 0) return false;
     const flight = this.#open.get(bytes.toString('latin1'));
-    // In another edition the answer may have been made before a write that this client has seen, or its token may be gone.
+    // In an older generation, the response may predate a write that this client has seen, or the token may have been
+    // deleted.
     if (flight === undefined || flight.edition !== this.#answers.edition('cluster')) return false;
     this.#stand(flight, bystander, this.#clock.monotonicMs());
     return true;
   }
 
-  /** Whether others wait for the same answer. */
+  /** Returns whether other requests are waiting for this response. */
   isShared(recall: Recall): boolean {
     return (this.#asked.get(recall)?.bystanders.size ?? 0) > 0;
   }
 
-  /** @returns the question of one who leaves, undefined when it does not stand beside another. */
+  /** Removes a waiter from its flight and returns its request, or undefined if it was not waiting. */
   leave(bystander: Bystander): Question | undefined {
     const flight = bystander.beside;
     const sinceMs = flight?.bystanders.get(bystander);
@@ -99,7 +103,7 @@ export class SharedQueries {
     return this.#questionOf(flight, sinceMs);
   }
 
-  /** The answer has been made, from the state as it is: who asks from now on may have to hear of a later one. */
+  /** Closes a flight to new waiters once its response is computed, because later requests may need newer state. */
   close(recall: Recall): void {
     const flight = this.#asked.get(recall);
     if (flight === undefined) return;
@@ -108,14 +112,15 @@ export class SharedQueries {
   }
 
   /**
-   * @param answer null for one that only the client can have whom it was made for.
-   * @returns how long each of the others has waited that it was given to (ms).
+   * Delivers the leader's response to the waiters.
+   * @param answer null if the response cannot be shared.
+   * @returns the wait time of each waiter that received the response (ms).
    */
   answer(recall: Recall, answer: WholeAnswer | null): readonly number[] {
     return this.#settle(recall, answer);
   }
 
-  /** The server stops: nobody is told anything any more. */
+  /** Closes all waiting connections without a response when the server stops. */
   end(): void {
     this.#ended = true;
     for (const { bystanders } of this.#flights) {
@@ -162,7 +167,7 @@ export class SharedQueries {
         this.#stand(next, bystander, sinceMs);
         continue;
       }
-      // The first of them is asked, and opens a flight for the others.
+      // The first remaining waiter runs its request, which opens a flight for the others.
       const before = this.#open.get(text);
       bystander.ask(this.#questionOf(flight, sinceMs));
       const opened = this.#open.get(text);

@@ -1,28 +1,29 @@
 /**
- * An answer as Node.js would write it on a connection that stays open, for others who asked the same. A test compares the
- * two byte for byte.
+ * A response serialized as Node.js would write it on a keep-alive connection, for reuse with identical requests. A test
+ * compares the two byte for byte.
  */
 import { STATUS_CODES } from 'node:http';
 import { keepAliveTimeoutMs } from '../transport/connections.ts';
 
 export interface WholeAnswer {
   readonly status: number;
-  /** Of the state that it tells; 0 when it names none. */
+  /** The value of `X-Consul-Index`, or 0 without that header. */
   readonly index: number;
   readonly bytes: Buffer;
-  /** Where the date stands. */
+  /** The offset of the `Date` value in `bytes`. */
   readonly dateAt: number;
-  /** Of that date, since 1970. */
+  /** The `Date` value in seconds since the Unix epoch. */
   readonly second: number;
 }
 
-/** With these in the configuration Node.js would write others of its own, or none. */
+/** If the configuration sets one of these headers, Node.js changes or omits the headers that it generates. */
 const ownHeaders: ReadonlySet<string> = new Set(['date', 'connection', 'keep-alive', 'trailer']);
 const lastHeaders = `\r\nConnection: keep-alive\r\nKeep-Alive: timeout=${keepAliveTimeoutMs / 1000}\r\n\r\n`;
 
 /**
- * @param headers name, value, name, value …, with the length of the body.
- * @returns null for one that cannot be told alike to others.
+ * Serializes a response.
+ * @param headers alternating names and values, including `Content-Length`.
+ * @returns null if the response cannot be reused for other clients.
  */
 export function wholeAnswer(
   status: number,
@@ -48,7 +49,7 @@ export function wholeAnswer(
   return { status, index, bytes, dateAt, second };
 }
 
-/** 29 characters, always. */
+/** The result always has 29 characters. */
 export function httpDate(second: number): string {
   return new Date(second * 1000).toUTCString();
 }

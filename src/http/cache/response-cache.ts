@@ -1,7 +1,7 @@
 /**
- * From the exact bytes of a GET to the bytes of its answer, so that what many ask alike costs neither parser nor handler.
- * How long an answer holds is said elsewhere (lib/cache-generation.ts); which may be remembered is a list: endpoints that say so of
- * themselves, asked with nothing but the parameters below, by whom it does not matter.
+ * Caches response bytes by the exact bytes of a GET, so that repeated requests skip the parser and the handler.
+ * lib/cache-generation.ts decides how long an entry is valid. A response is cacheable only if its endpoint opts in and
+ * the request uses only the query parameters listed below. The client's address is not part of the key.
  */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { Clock, Logger } from '../../interfaces/index.ts';
@@ -14,7 +14,7 @@ import type { ApiRequest } from '../request.ts';
 import type { Question } from './raw-request.ts';
 import { httpDate, type WholeAnswer } from './raw-response.ts';
 
-/** Parameters that choose among what an edition tells of. */
+/** Query parameters that only select from the state that a cache generation covers. */
 const parameters: ReadonlySet<string> = new Set([
   'dc',
   'filter',
@@ -32,25 +32,28 @@ const parameters: ReadonlySet<string> = new Set([
   'wait',
 ]);
 
-/** Answers kept at a time; the oldest go first. */
+/** The maximum number of entries. The oldest are evicted first. */
 const answersMax = 4096;
-/** Longest answer that is kept: the names of 10,000 services. With longer ones nearly all the cost is writing (bytes). */
+/**
+ * The largest cached response (bytes), enough for the names of 10,000 services. For larger ones, writing dominates the
+ * cost.
+ */
 const answerBytesMax = 256 * 1024;
 /** All cached requests and responses together (bytes). */
 const bytesMax = 16 * 1024 * 1024;
 
 export type HttpValidity = Pick<Validity, 'ofCluster' | 'ofAgent'>;
 
-/** A question whose answer is of use to others who ask the same. */
+/** A request whose response can be reused for identical requests. */
 export interface Recall {
   readonly question: Question;
   readonly kind: NonNullable<Endpoint['remembered']>;
-  /** In force when the question came. */
+  /** The cache generation when the request arrived. */
   readonly edition: number;
   readonly settings: HttpOptions;
-  /** The index that the client knows; 0 = it does not wait for another. */
+  /** The `index` of a blocking query, or 0 if the request does not block. */
   readonly index: number;
-  /** How long it waits for one at least (ms). */
+  /** The wait time of a blocking query, without jitter (ms). */
   readonly waitMs: number;
 }
 
@@ -60,9 +63,9 @@ export interface Remembered {
   readonly settings: HttpOptions;
   readonly metric: readonly string[];
   bytes: Buffer;
-  /** Where the date stands. */
+  /** The offset of the `Date` value in `bytes`. */
   readonly dateAt: number;
-  /** Of that date, since 1970. */
+  /** The `Date` value in seconds since the Unix epoch. */
   second: number;
 }
 
@@ -73,7 +76,7 @@ export class RememberedAnswers {
   readonly #options: () => HttpOptions;
   readonly #byRequest = new Map<string, Remembered>();
   #size = 0;
-  /** Of the newest answer of each kind. */
+  /** The generation of the newest entry of each kind. */
   #editions = { cluster: 0, agent: 0 };
   readonly #questions = new WeakMap<IncomingMessage, Question>();
 
@@ -89,13 +92,15 @@ export class RememberedAnswers {
     this.#options = parts.options;
   }
 
-  /** The edition in force; undefined while everything is to be answered anew, as when the log has a line a request. */
+  /**
+   * Returns the current generation, or undefined while caching is disabled, for example when every request is logged.
+   */
   edition(kind: Recall['kind']): number | undefined {
     if (this.#logger.wants?.('debug') !== false) return undefined;
     return kind === 'cluster' ? this.#validity.ofCluster(false) : this.#validity.ofAgent();
   }
 
-  /** @returns what is known for exactly these bytes and still holds. */
+  /** Returns the valid entry for exactly these request bytes, if there is one. */
   find(request: Buffer): Remembered | undefined {
     if (this.#byRequest.size === 0) return undefined;
     const found = this.#byRequest.get(request.toString('latin1'));
@@ -106,11 +111,11 @@ export class RememberedAnswers {
     return edition === this.edition(kind) && settings === this.#options();
   }
 
-  /** The answer as of now. */
+  /** Returns the response bytes with a current `Date` header. */
   bytesOf(answer: Remembered): Buffer {
     const second = Math.floor(this.#clock.wallMs() / 1000);
     if (answer.second !== second) {
-      // Those before may still be on their way to slow readers.
+      // Copy the buffer, because the old one may still be queued for slow clients.
       answer.bytes = Buffer.from(answer.bytes);
       answer.bytes.write(httpDate(second), answer.dateAt, 'latin1');
       answer.second = second;
@@ -118,7 +123,7 @@ export class RememberedAnswers {
     return answer.bytes;
   }
 
-  /** Notes by which bytes a request came. */
+  /** Associates a parsed request with its raw bytes. */
   note(incoming: IncomingMessage, question: Question): void {
     this.#questions.set(incoming, question);
   }
@@ -127,7 +132,7 @@ export class RememberedAnswers {
     return this.#questions.get(incoming);
   }
 
-  /** Before an endpoint is asked: what its answer may be remembered for, null when it may not. */
+  /** Called before the handler runs. Returns null if the request is not cacheable. */
   begin(question: Question, kind: Recall['kind'], asked: ApiRequest, headers: IncomingHttpHeaders): Recall | null {
     const edition = this.edition(kind);
     if (edition === undefined || isBrowser(headers)) return null;
@@ -145,22 +150,22 @@ export class RememberedAnswers {
       const index = Number(parseIndex(query.get('index')));
       return { ...noWait, index, waitMs: Math.min(parseWaitMs(asked) || defaultQueryTimeMs, maxQueryTimeMs) };
     } catch {
-      // The handler says what is wrong with it.
+      // The handler reports the invalid parameter.
       return null;
     }
   }
 
-  /** Whether an answer is worth being kept, before it is made whole. */
+  /** Returns whether a response would be cached. Callers check this before they serialize it. */
   wants(recall: Recall, status: number, body: Uint8Array | null): boolean {
     return status === 200 && (body?.length ?? 0) <= answerBytesMax && this.#holds(recall);
   }
 
-  /** Keeps an answer, unless it has become another one meanwhile or says only that nothing is new. */
+  /** Stores a response, unless it is already stale or is the timeout response of a blocking query. */
   keep(recall: Recall, answer: WholeAnswer, metric: readonly string[]): void {
     const { question, kind, edition, settings, index } = recall;
     if (!this.wants(recall, answer.status, answer.bytes) || (index > 0 && answer.index <= index)) return;
     if (this.#editions[kind] !== edition) {
-      // Most of what is here is of no use any more; the rest is soon made again.
+      // Most entries are stale now, and the rest are cheap to rebuild.
       this.clear();
       this.#editions[kind] = edition;
     }

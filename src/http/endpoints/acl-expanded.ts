@@ -1,11 +1,11 @@
-/** `?expanded` of a token: the policies and roles behind it, as newer versions add them to the token. */
+/** Implements `?expanded` on token reads, which adds the token's policies and roles as newer Consul versions do. */
 import type { ACLPolicy, ACLRole, ACLToken } from '../../model/index.ts';
 import type { Api } from '../endpoint-context.ts';
 import { policyView, roleView } from '../json/acl-view.ts';
 import { parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 
-/** Takes the right to read ACLs. One that was deleted meanwhile is left out. */
+/** Requires `acl:read`. Policies and roles that were deleted in the meantime are omitted. */
 export async function grantsBehind(
   api: Api,
   request: ApiRequest,

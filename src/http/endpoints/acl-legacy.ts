@@ -1,4 +1,4 @@
-/** `/v1/acl/create` and its like: the API of the time before policies ("Legacy"). */
+/** The legacy ACL API, which predates policies: `/v1/acl/create` and related endpoints. */
 import type { LegacyACL } from '../../model/index.ts';
 import type { Api } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
@@ -17,7 +17,7 @@ export function legacyAclEndpoints(api: Api): readonly Endpoint[] {
   const apply = async (request: ApiRequest, Op: 'set' | 'delete', ACL: LegacyACL): Promise<string> =>
     await api.caller.call('ACL.Apply', { ...parseTarget(request, api.options()), Op, ACL });
   const set = async (request: ApiRequest, update: boolean): Promise<Answer> => {
-    // A create without a body is fine: a client token without rights.
+    // A request without a body creates a client token without permissions.
     const bytes = request.contentLength === 0 ? new Uint8Array() : await request.body();
     const given = bytes.length === 0 ? {} : decodeBody<LegacyACL>(bytes, legacyBody);
     const acl = { ...emptyLegacy, ...given, Type: given.Type || 'client' };

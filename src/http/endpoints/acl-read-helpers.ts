@@ -1,14 +1,14 @@
-/** Reads of the ACL calls: the parameters every read has, and the headers that answer them. */
+/** Handles the query parameters and response headers that all ACL reads share. */
 import type { CallName, CallReply, CallRequest, QueryMeta } from '../../model/index.ts';
 import type { Api } from '../endpoint-context.ts';
 import { metaHeaders, parseReadOptions, readSignal, readWithMeta } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import type { Header } from '../response.ts';
 
-/** Names of the calls that read, and so have meta data. */
+/** The names of the read RPCs, whose replies carry query metadata. */
 type Reads = { [M in CallName]: CallReply<M> extends QueryMeta ? M : never }[CallName];
 
-/** Makes a read with the request's parameters; `rest` is what the call wants besides. */
+/** Runs a read RPC with the request's parameters. `rest` holds the RPC's other arguments. */
 export async function read<M extends Reads>(
   api: Api,
   request: ApiRequest,

@@ -1,4 +1,4 @@
-/** Templated policies, as newer versions show them: what there is, and the rules that come of one. */
+/** Lists templated policies and previews their rules, as newer Consul versions do. */
 import { CallError } from '../../model/index.ts';
 import { policyFromTemplate, policyTemplates } from '../../server/index.ts';
 import { authorize, denied } from '../agent-acl.ts';
@@ -26,7 +26,7 @@ const shown = policyTemplates.map(({ name, description, needsName, text }) => ({
 const variables = struct<{ readonly Name: string }>({ Name: ['Name', string] });
 
 export function templatedPolicyEndpoints(api: Api): readonly Endpoint[] {
-  /** They hold no secret, but reading rules is for who may read rules. */
+  /** Templates contain no secrets, but reading rules requires `acl:read`. */
   const forReaders = async (request: ApiRequest, answer: () => Answer | Promise<Answer>): Promise<Answer> => {
     const authorizer = await authorize(api, request);
     if (authorizer !== null && !authorizer.maySingle('acl:read')) throw denied('acl:read');

@@ -40,7 +40,7 @@ import { templatedPolicyEndpoints } from './acl-templated.ts';
 
 const feature = ' - Namespaces are a Consul Enterprise feature';
 
-/** A body with the object's own prefix before what is wrong with it. */
+/** Decodes the request body and prefixes any error with the kind of object. */
 async function decoded<T extends object>(
   request: ApiRequest,
   kind: string,
@@ -49,7 +49,7 @@ async function decoded<T extends object>(
   return decodedAs(await request.body(), decode, `Bad request: ${kind} decoding failed: `);
 }
 
-/** {@link decodeBody}, which says of namespaces what they are. */
+/** Like {@link decodeBody}, but explains that `Namespace` is a Consul Enterprise feature. */
 function decodedAs<T extends object>(bytes: Uint8Array, decode: Decode<Partial<T>>, prefix: string): Partial<T> {
   try {
     return decodeBody(bytes, decode, prefix);
@@ -61,7 +61,7 @@ function decodedAs<T extends object>(bytes: Uint8Array, decode: Decode<Partial<T
   }
 }
 
-/** An endpoint that exists only while ACLs are on. */
+/** Returns the endpoints unchanged if ACLs are enabled. Otherwise their handlers respond with 401. */
 export function whileOn(api: Api, endpoints: readonly Endpoint[]): readonly Endpoint[] {
   if (api.agent.acl?.enabled === true) return endpoints;
   const off = (): Answer => text(401, 'ACL support disabled');
@@ -117,7 +117,7 @@ export function aclEndpoints(api: Api): readonly Endpoint[] {
       pattern: '/v1/acl/logout',
       methods: {
         POST: async (request) => {
-          // Nobody is logged in; no server need be asked.
+          // Without a token there is no login to end, so no RPC is needed.
           if (request.token === '') throw new HttpError(403, 'ACL not found');
           await api.caller.call('ACL.Logout', target(api, request));
           return json(request, true);
@@ -137,7 +137,10 @@ export function aclEndpoints(api: Api): readonly Endpoint[] {
   ]);
 }
 
-/** What follows the prefix. @throws HttpError when nothing does. */
+/**
+ * Returns the path after the endpoint's prefix.
+ * @throws HttpError if it is empty.
+ */
 function required(request: ApiRequest, what: string): string {
   const { name } = request;
   if (name === '') throw badRequest(`Missing ${what}`);
@@ -364,7 +367,7 @@ const loginBody = struct<ACLLoginParams>({
   Meta: ['Meta', map(string, '')],
 });
 
-/** Whoever logs in has no token yet; one that comes along is not looked at. */
+/** A client that logs in has no token yet, so any token in the request is ignored. */
 async function login(api: Api, request: ApiRequest): Promise<Answer> {
   const bytes = await request.body();
   const given = decodedAs<ACLLoginParams>(bytes, loginBody, 'Bad request: Failed to decode request body: ');
@@ -379,7 +382,7 @@ function isNull(bytes: Uint8Array): boolean {
   return parseGoJson(bytes) === null;
 }
 
-/** Not about stored rules, but reading rules is for who may read rules. */
+/** Requires `acl:read`, although it does not read stored rules. */
 async function translate(api: Api, request: ApiRequest): Promise<Answer> {
   const authorizer = await authorize(api, request);
   if (authorizer !== null && !authorizer.maySingle('acl:read')) throw denied();
@@ -390,7 +393,7 @@ function translated(rules: string): string {
   try {
     return translateRules(rules);
   } catch (error) {
-    // Only in these words when they are not about a stored policy.
+    // The error text differs for rules that do not belong to a stored policy.
     if (error instanceof CallError) throw badRequest(error.message.replace('parse ACL rules', 'parse rules'));
     throw error;
   }
@@ -429,7 +432,7 @@ async function authorizeMany(api: Api, request: ApiRequest): Promise<Answer> {
   if (Requests.length > authorizationsMax) {
     throw badRequest(`Refusing to process more than ${authorizationsMax} authorizations at once`);
   }
-  // An unknown token is refused here, as any other request to the agent would be.
+  // Reject an unknown token here, as for any other request to the agent.
   await authorize(api, request);
   try {
     const answers = await api.caller.call('ACL.Authorize', { ...target(api, request), Requests });
@@ -443,7 +446,7 @@ async function authorizeMany(api: Api, request: ApiRequest): Promise<Answer> {
       })),
     );
   } catch (error) {
-    // The peer's agents judge the question themselves, so that no server's prefix comes before the text.
+    // Consul validates these requests in the agent, so its error text has no RPC prefix.
     const problem =
       error instanceof CallError && /^(?:rpc error making call: )*((?:Invalid|Refusing).*)/s.exec(error.message);
     if (problem) throw badRequest(problem[1]!);

@@ -1,4 +1,4 @@
-/** `/v1/agent/connect/`: what a proxy or a native application of the mesh asks its agent. */
+/** `/v1/agent/connect/`: the endpoints that proxies and Connect-native applications call on their local agent. */
 import { defaultNamespace, intentionCoversSource, intentionText, parseSpiffeId } from '../../model/index.ts';
 import { authorize as authorizeCaller, denied } from '../agent-acl.ts';
 import type { Api } from '../endpoint-context.ts';
@@ -29,7 +29,10 @@ export function agentConnectEndpoints(api: Api): readonly Endpoint[] {
   ];
 }
 
-/** May the holder of this certificate connect to the target? The TLS library has verified the certificate itself. */
+/**
+ * Decides whether the certificate's holder may connect to the target. The caller's TLS library has already verified the
+ * certificate.
+ */
 async function authorize(api: Api, request: ApiRequest): Promise<Answer> {
   const prefix = 'Bad request: Request decode failed: ';
   const body = decodeBody<AuthorizeBody>(await request.body(), authorizeBody, prefix);
@@ -54,7 +57,7 @@ async function authorize(api: Api, request: ApiRequest): Promise<Answer> {
   return json(request, verdict, cacheHeaders(origin));
 }
 
-/** With the index of the present certificate this waits for the next, which a new root brings. */
+/** If `index` is that of the current certificate, the request blocks until a root rotation produces a new one. */
 async function leaf(api: Api, leaves: LeafCertificates, request: ApiRequest): Promise<Answer> {
   const options = parseReadOptions(request, api.options());
   const target = parseTarget(request, api.options());

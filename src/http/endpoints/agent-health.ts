@@ -1,6 +1,6 @@
 /**
- * `/v1/agent/health/service/`: may traffic go to a local service, as an HTTP status that load balancers understand.
- * Checks of the node count for every service on it.
+ * `/v1/agent/health/service/`: reports the health of a local service as an HTTP status code for load balancers. Node
+ * checks apply to every service on the node.
  */
 import {
   type HealthCheck,
@@ -37,7 +37,7 @@ export function agentHealthEndpoints(api: Api): readonly Endpoint[] {
 
 function byId(api: Api, request: ApiRequest): Answer {
   const id = request.name;
-  // Sic: a mistake of the caller, told as a fault of the server.
+  // Matches Consul, which reports this client error with status 500.
   if (id === '') throw new HttpError(500, 'Bad request: Missing serviceID');
   const service = api.agent.services().get(id);
   if (service === undefined) {
@@ -74,7 +74,7 @@ function healthOf(api: Api, service: NodeService): ServiceHealth {
   return { status, view: { AggregatedStatus: status, Service: agentServiceView(service), Checks: shown } };
 }
 
-/** The worst of all; maintenance is told apart because it was wanted. */
+/** Returns the worst status. Maintenance is reported separately because it is intentional. */
 function aggregate(checks: readonly HealthCheck[]): Aggregate {
   let worst: Aggregate = 'passing';
   for (const { CheckID, Status } of checks) {

@@ -1,6 +1,6 @@
 /**
- * `/v1/agent/registrator`: which settings registration of containers follows here, what became of each container and
- * why, and what changes it. Reading it takes `agent:read`, because labels and addresses can tell much.
+ * `/v1/agent/registrator`: reports the container registration settings, the result for each container, its reason and
+ * how to change it. Requires `agent:read`, because labels and addresses can be sensitive.
  */
 import { EngineError } from '../../interfaces/index.ts';
 import type { ContainerExplanation, HostAddress, Registrator, RegistratorStatus } from '../../registrator/index.ts';
@@ -11,18 +11,18 @@ import { newIndex } from '../local-index.ts';
 import type { ApiRequest } from '../request.ts';
 import { type Answer, HttpError, json } from '../response.ts';
 
-/** The answer's body. */
+/** The response body. */
 export interface RegistratorView extends Pick<RegistratorDoor, 'settings'> {
-  /** Where others reach what this host publishes. */
+  /** The address at which other hosts reach this host's published ports. */
   readonly hostAddress: { readonly [K in keyof HostAddress]: HostAddress[K] | undefined };
-  /** One for each engine that is watched; none when this agent registers no containers. */
+  /** One entry per watched engine. Empty if this agent does not register containers. */
   readonly engines: readonly EngineView[];
 }
 
 export interface EngineView {
   readonly status: RegistratorStatus;
   readonly containers: readonly ContainerExplanation[];
-  /** Why the containers cannot be told. */
+  /** The reason why the containers could not be listed. */
   readonly error?: string;
 }
 
@@ -38,7 +38,7 @@ async function readRegistrator(api: Api, request: ApiRequest): Promise<Answer> {
   const { registrator } = api.agent;
   if (registrator === undefined) throw new HttpError(404, 'This agent cannot register containers');
   const { settings, engines } = registrator;
-  // Before the containers are looked at: what changes meanwhile is told by the next answer.
+  // Read the index first, so that the next response reports any change made while the containers are inspected.
   const index = await newIndex(api, request, engines);
   const name = request.name;
   const views = await Promise.all(engines.map((engine) => viewOf(engine, name === '' ? undefined : name)));
@@ -49,7 +49,7 @@ async function readRegistrator(api: Api, request: ApiRequest): Promise<Answer> {
   return json(request, view, [index]);
 }
 
-/** Undefined when this engine knows no such container. */
+/** Returns undefined if this engine has no such container. */
 async function viewOf(engine: Registrator, container: string | undefined): Promise<EngineView | undefined> {
   try {
     const { containers } = await engine.explain(container);

@@ -1,6 +1,7 @@
 /**
- * `/v1/agent/timeline`: what happened on this host, oldest first, for the page and for scripts. `container` and `since`
- * (ms since 1970) narrow it. Reading it takes `agent:read`; events of services and checks are filtered like their lists.
+ * `/v1/agent/timeline`: lists the events of this host, oldest first, for the UI and for scripts. `container` and
+ * `since` (ms since the Unix epoch) filter the list. Requires `agent:read`. ACLs filter service and check events as
+ * they do service and check lists.
  */
 import type { TimelineEvent } from '../../model/index.ts';
 import type { Authorizer } from '../../server/index.ts';
@@ -11,7 +12,7 @@ import { newIndex } from '../local-index.ts';
 import type { ApiRequest } from '../request.ts';
 import { type Answer, HttpError, json } from '../response.ts';
 
-/** The answer's body. */
+/** The response body. */
 export interface TimelineView {
   readonly events: readonly TimelineEvent[];
 }

@@ -1,4 +1,4 @@
-/** `/v1/agent/token/`: exchanges the tokens with which the agent itself makes its calls. */
+/** `/v1/agent/token/`: replaces the tokens that the agent uses for its own RPCs. */
 import { authorize, denied } from '../agent-acl.ts';
 import { type AgentTokenName, agentTokenNames } from '../agent-api.ts';
 import type { Api } from '../endpoint-context.ts';
@@ -8,7 +8,7 @@ import { type Answer, empty, HttpError } from '../response.ts';
 
 const tokenBody = struct<{ readonly Token: string }>({ Token: ['Token', string] });
 
-/** The names that other versions have for them. */
+/** Aliases from other Consul versions. */
 const otherNames: Readonly<Record<string, AgentTokenName>> = {
   acl_token: 'default',
   acl_agent_token: 'agent',

@@ -1,6 +1,4 @@
-/**
- * `/v1/agent/`: the agent's own services, checks, state and life. Answered without the network.
- */
+/** `/v1/agent/`: the agent's local services, checks, state and lifecycle. Reads are served from local state. */
 import { createHash } from 'node:crypto';
 import { compileFilter, encodeGoJson, FilterError } from '../../codec/index.ts';
 import { type LogLevel, sleep } from '../../interfaces/index.ts';
@@ -34,13 +32,13 @@ import { agentHealthEndpoints } from './agent-health.ts';
 import { setAgentToken } from './agent-token.ts';
 import { collectHostInfo } from './host-info.ts';
 
-/** Waits are lengthened by up to this part, so that clients which started together do not return together. */
+/** Jitter adds up to 1/16 of the wait time, so that clients that started together do not time out together. */
 const waitJitterDivisor = 16;
 
 export function agentEndpoints(api: Api): readonly Endpoint[] {
   const { agent } = api;
   const get = (pattern: RouteWith<'GET'>, handler: Handler): Endpoint => ({ pattern, methods: { GET: handler } });
-  /** A change without an answer of its own. */
+  /** Declares a PUT endpoint with an empty response. */
   const put = (pattern: RouteWith<'PUT'>, change: (request: ApiRequest) => Promise<void>): Endpoint => ({
     pattern,
     methods: {
@@ -102,7 +100,7 @@ export function agentEndpoints(api: Api): readonly Endpoint[] {
 async function listMembers(api: Api, request: ApiRequest): Promise<Answer> {
   const wan = request.query.get('wan') !== '';
   const segment = request.query.get('segment');
-  // What the command line asks for with -wan is both.
+  // The CLI sends both `wan` and `segment=_all` for `-wan`.
   if (wan && segment !== '' && segment !== '_all') throw new HttpError(400, 'Cannot provide a segment with wan=true');
   const { isServer } = api.agent;
   if (segment !== '' && segment !== '_all') {
@@ -131,11 +129,11 @@ function metrics(api: Api, request: ApiRequest): Answer {
   };
 }
 
-/** The Go library of newer versions says this of every GET. In 1.8 there is no such path. */
+/** The Go API client of newer Consul versions sends this header with every GET. Consul 1.8 does not have this path. */
 const isNewerClient: NonNullable<Endpoint['isFor']> = (headers) =>
   headers['content-type'] === 'application/json; charset=utf-8';
 
-/** A line for each interval that ends, as `debug` of newer versions gathers them. */
+/** Streams one line per completed interval, which `consul debug` of newer versions collects. */
 function metricsStream(api: Api): Answer {
   return {
     ...empty(),
@@ -167,7 +165,7 @@ function monitor(api: Api, request: ApiRequest): Answer {
   const asJson = request.query.has('logjson');
   return {
     ...empty(),
-    // A reader that is too slow loses lines; the agent never waits for it.
+    // Lines are dropped if the client reads too slowly. The agent never waits for it.
     stream: (sink) => api.agent.monitor({ level, json: asJson }, (line) => void sink.write(`${line}\n`)),
   };
 }
@@ -214,7 +212,7 @@ function listChecks(request: ApiRequest, authorizer: Authorizer | null, all: Loc
   try {
     passes = filter === '' ? always : compileFilter(filter, healthCheckFilterFields);
   } catch (error) {
-    // Consul compiles this one without a type: selectors are looked at only when there is something to look into.
+    // Consul compiles this filter without a type, so an invalid selector fails only when there is a check to evaluate.
     if (!(error instanceof FilterError) || !error.message.startsWith('Selector ')) return refusing(() => raise(error));
     passes = () => raise(new HttpError(500, error.message));
   }
@@ -227,7 +225,7 @@ function raise(error: unknown): never {
   throw error;
 }
 
-/** @throws HttpError for a filter that is wrong, or takes too long. */
+/** @throws HttpError if the filter is invalid or takes too long. */
 function refusing<T>(filter: () => T): T {
   try {
     return filter();
@@ -238,10 +236,10 @@ function refusing<T>(filter: () => T): T {
 }
 
 const contentHashes = new WeakMap<NodeService, string>();
-/** 64 bits, as many as Consul's hash has (hex digits). */
+/** The number of hex digits, which gives 64 bits like Consul's hash. */
 const contentHashDigits = 16;
 
-/** Changes whenever the service's definition does; says nothing otherwise. */
+/** Returns an opaque hash that changes whenever the service definition changes. */
 function contentHash(service: NodeService): string {
   let hash = contentHashes.get(service);
   if (hash === undefined) {
@@ -254,10 +252,13 @@ function contentHash(service: NodeService): string {
   return hash;
 }
 
-/** With `hash` equal to the present one this waits for a change, as blocking queries do for an index. */
+/**
+ * If `hash` equals the current hash, the request blocks until the service changes, as blocking queries do with an
+ * index.
+ */
 async function readService(api: Api, request: ApiRequest): Promise<Answer> {
   const id = request.name;
-  // Only these two of a read's parameters are looked at.
+  // Only these two read parameters are validated.
   parseWaitMs(request);
   parseIndex(request.query.get('index'));
   const known = request.query.get('hash');
@@ -277,7 +278,7 @@ async function readService(api: Api, request: ApiRequest): Promise<Answer> {
   return json(request, agentServiceView(service, hash), [['X-Consul-Contenthash', hash]]);
 }
 
-/** Waits until `changed` holds or throws, the wait asked for is over, or the client goes. */
+/** Waits until `changed` returns true or throws, the wait time expires, or the client disconnects. */
 async function waitForLocalChange(api: Api, request: ApiRequest, changed: () => boolean): Promise<void> {
   const { defaultQueryTimeMs, maxQueryTimeMs } = api.options();
   const wait = Math.min(parseWaitMs(request) || defaultQueryTimeMs, maxQueryTimeMs);

@@ -1,6 +1,6 @@
 /**
- * The web interface that comes with the program: a page for every address below `ui_content_path`, and the files it is made
- * of. They are read when somebody first looks; an agent that nobody looks at holds none of them.
+ * Serves the built-in web UI: the same page for every path below `ui_content_path`, and its assets. Files are loaded
+ * lazily, so an agent whose UI is unused keeps none in memory.
  */
 import { readFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
@@ -14,7 +14,10 @@ const types: Readonly<Record<string, string>> = {
   '.js': 'text/javascript; charset=utf-8',
   '.svg': 'image/svg+xml',
 };
-/** Only this origin, nothing inline, and nobody's frame: names, labels and outputs are other people's text. */
+/**
+ * The policy allows only this origin and forbids inline code and framing, because names, labels and check output are
+ * untrusted.
+ */
 const pageHeaders: readonly Header[] = [
   ['Content-Type', 'text/html; charset=utf-8'],
   ['Cache-Control', 'no-cache'],
@@ -43,7 +46,7 @@ export class BuiltInUi {
     const path = byteStringToUtf8(suffix);
     const isAsset = path.startsWith(assets);
     const name = isAsset ? path : 'index.html';
-    // Names of assets have no folders and no dots but the last.
+    // Asset names have no subdirectories and exactly one dot.
     if (isAsset && !/^assets\/[\w-]+\.\w+$/.test(path)) return text(404, '404 page not found');
     let body = this.#files.get(name);
     if (body === undefined) {
@@ -58,7 +61,7 @@ export class BuiltInUi {
     }
     if (!isAsset) return { status: 200, headers: pageHeaders, body };
     const type = types[extname(path)] ?? 'application/octet-stream';
-    // Their names change with their content.
+    // Asset names contain a content hash.
     const cache: Header = ['Cache-Control', 'public, max-age=31536000, immutable'];
     return { status: 200, headers: [['Content-Type', type], cache, ['X-Content-Type-Options', 'nosniff']], body };
   }

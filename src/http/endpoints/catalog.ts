@@ -1,5 +1,5 @@
 import { inTurns, mapping } from '../../interfaces/index.ts';
-/** `/v1/catalog/`: what is registered, and registering it by hand. */
+/** `/v1/catalog/`: reads the catalog, and registers and deregisters entries directly. */
 import type {
   ByName,
   DeregisterRequest,
@@ -66,7 +66,7 @@ async function deregister(api: Api, request: ApiRequest): Promise<Answer> {
   return json(request, true);
 }
 
-/** The datacenter of a write is in the body, its token in the request. */
+/** A write takes its datacenter from the body and its token from the request. */
 function writeTarget(
   api: Api,
   request: ApiRequest,
@@ -97,7 +97,7 @@ async function listNodes(api: Api, request: ApiRequest): Promise<Answer> {
 
 async function listServices(api: Api, request: ApiRequest): Promise<Answer> {
   const options = parseReadOptions(request, api.options());
-  // This read knows no filter in 1.8; one that is given has no effect.
+  // Consul 1.8 ignores `filter` on this endpoint.
   const { Filter: _, ...unfiltered } = options.query;
   const filters = parseNodeMeta(request);
   const signal = readSignal(request, options);
@@ -127,7 +127,7 @@ async function listServiceNodes(api: Api, request: ApiRequest, connect: boolean)
   return jsonBody(serviceNodes.body(shown, request), [...metaHeaders(reply, consistency), ...headers]);
 }
 
-/** The parameters of every read of one service's instances. */
+/** Parses the parameters that all reads of a service's instances share. */
 export function serviceRequest(
   api: Api,
   request: ApiRequest,
@@ -159,7 +159,7 @@ async function nodeServices(api: Api, request: ApiRequest): Promise<Answer> {
   return jsonBody(nodeServicesBody(far.node(found.Node), services, request), headers);
 }
 
-/** Changed one by one, as they are written. */
+/** Maps the values lazily, as they are encoded. */
 function* eachWith<T>(values: ByName<T>, change: (value: T) => T): Generator<readonly [string, T], undefined> {
   for (const [name, value] of values) yield [name, change(value)];
 }
@@ -172,7 +172,7 @@ async function nodeServiceList(api: Api, request: ApiRequest): Promise<Answer> {
     api.caller.call('Catalog.NodeServiceList', { ...query, Node }, signal),
   );
   const found: { Node: Node | null; Services: readonly NodeService[] | null } = reply.NodeServices;
-  // Go's list of nothing is null, unless a filter has made a new one.
+  // Consul encodes an empty list as null, unless a filter has allocated a new list.
   const services = found.Services?.length || options.query.Filter ? (found.Services ?? []) : null;
   return jsonBody(nodeServiceListBody(found.Node, services, request), metaHeaders(reply, consistency));
 }

@@ -1,4 +1,4 @@
-/** The agent's command line as the API shows it. */
+/** Redacts the agent's command line for display in the API. */
 
 /**
  * Flags whose values are shown. All other values are hidden: `-hcl`, `-encrypt`, `-retry-join` and `-docker-host` can

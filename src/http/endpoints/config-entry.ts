@@ -1,4 +1,4 @@
-/** `/v1/config`: settings for the whole datacenter. */
+/** `/v1/config`: config entries, which apply to the whole datacenter. */
 import { GoJsonError, parseGoJson } from '../../codec/index.ts';
 import {
   type ConfigEntryBody,
@@ -104,7 +104,7 @@ async function remove(api: Api, request: ApiRequest): Promise<Answer> {
   return json(request, {});
 }
 
-/** `kind` or `kind/name`. */
+/** Splits a path of the form `kind` or `kind/name`. */
 function parts({ name }: ApiRequest): { readonly Kind: string; readonly Name: string | undefined } {
   const slash = name.indexOf('/');
   return slash < 0 ? { Kind: name, Name: undefined } : { Kind: name.slice(0, slash), Name: name.slice(slash + 1) };

@@ -1,4 +1,4 @@
-/** `/v1/connect/ca/`: the certificate authority of the mesh. */
+/** `/v1/connect/ca/`: the certificate authority of the service mesh. */
 import type { CAConfiguration, CARoot, CallReply } from '../../model/index.ts';
 import type { Api } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
@@ -46,7 +46,7 @@ export function connectCaEndpoints(api: Api): readonly Endpoint[] {
   ];
 }
 
-/** The agent's own copy, asked for with `?cached` or without. */
+/** Always reads from the agent cache, with or without `?cached`. */
 async function agentRoots(api: Api, request: ApiRequest): Promise<Answer> {
   const options = { ...parseReadOptions(request, api.options()), cached: true };
   const signal = readSignal(request, options);

@@ -1,4 +1,4 @@
-/** `/v1/coordinate/`: where nodes stand in the network. */
+/** `/v1/coordinate/`: the network coordinates of nodes. */
 import type { Coordinate, NodeCoordinate } from '../../model/index.ts';
 import type { Api } from '../endpoint-context.ts';
 import type { Endpoint, Handler } from '../endpoint.ts';
@@ -95,7 +95,7 @@ async function update(api: Api, request: ApiRequest): Promise<Answer> {
   return empty();
 }
 
-/** An empty `segment` asks for the one segment that has no name. */
+/** An empty `segment` parameter selects the default segment, which has no name. */
 function ofSegment(request: ApiRequest, all: readonly NodeCoordinate[]): readonly NodeCoordinate[] {
   if (!request.query.has('segment')) return all;
   return all.filter(({ Segment }) => Segment === request.query.get('segment'));

@@ -1,6 +1,6 @@
 /**
- * `/v1/internal/ui/datacenters`: of each datacenter whether it answers, who leads it, and how old its copy of the primary
- * is. Each is asked at the same time, and one that is cut off holds nobody up.
+ * `/v1/internal/ui/datacenters`: reports each datacenter's reachability, leader and replication lag. Datacenters are
+ * queried in parallel with a timeout, so an unreachable one does not block the others.
  */
 import { hostPort } from '../../lib/index.ts';
 import type { CheckServiceNode, CopyState, WriteRequest } from '../../model/index.ts';
@@ -9,21 +9,24 @@ import type { Endpoint } from '../endpoint.ts';
 import { parseTarget } from '../read-options.ts';
 import { json } from '../response.ts';
 
-/** Longest wait for a datacenter, ms: several round trips around the world. */
+/** The timeout per datacenter (ms), enough for several round trips around the world. */
 const answerLimitMs = 2_000;
 
 export interface DatacenterView {
   readonly Name: string;
-  /** Whether the others copy from it. */
+  /** Whether the other datacenters replicate from this one. */
   readonly Primary: boolean;
-  /** Node name of the leader, its address where that may not be seen; "" when nobody leads. */
+  /** The leader's node name, or its address if the token cannot read the node. "" if there is no leader. */
   readonly Leader: string;
-  /** Its servers, and how many of them are well; 0 where they may not be seen. */
+  /** The number of servers and of healthy servers. Both are 0 if the token cannot read them. */
   readonly Servers: number;
   readonly Healthy: number;
-  /** Why it does not answer; "" when it does. */
+  /** The reason why the datacenter did not respond, or "". */
   readonly Error: string;
-  /** What it has of the primary; null where its servers cannot tell, as those of Consul. */
+  /**
+   * The status of replication from the primary datacenter, or null if the servers do not report it, as with Consul
+   * servers.
+   */
   readonly Copies: readonly CopyState[] | null;
 }
 
@@ -49,7 +52,7 @@ export function datacenterEndpoints(api: Api): readonly Endpoint[] {
 
 interface State {
   readonly view: Omit<DatacenterView, 'Primary'>;
-  /** The primary as its servers know it; undefined where they do not tell. */
+  /** The primary datacenter according to these servers, or undefined if they do not report it. */
   readonly primary: string | undefined;
 }
 
@@ -88,7 +91,9 @@ async function ask(api: Api, target: WriteRequest, signal: AbortSignal): Promise
   return { view, primary };
 }
 
-/** Servers of Consul tell of ACLs alone; those without a leader tell nothing, which is said already. */
+/**
+ * Consul servers report only ACL replication. Servers without a leader report nothing, which `Leader` already shows.
+ */
 async function copiesOf(
   api: Api,
   target: WriteRequest,

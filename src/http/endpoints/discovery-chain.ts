@@ -1,4 +1,4 @@
-/** `/v1/discovery-chain/`: the compiled path of a request to a service. */
+/** `/v1/discovery-chain/`: the compiled discovery chain of a service. */
 import { formatGoDuration, GoJsonError, parseGoJson } from '../../codec/index.ts';
 import type {
   CompiledDiscoveryChain,
@@ -51,7 +51,7 @@ async function readOverrides(request: ApiRequest): Promise<Overrides> {
   let given: Overrides;
   try {
     const value = parseGoJson(await request.body());
-    // The table of fields says what they are.
+    // The field table defines the types.
     given = value === null ? {} : decodeLoosely(chainOverrideFields, anyMap(value, ''));
   } catch (error) {
     if (!(error instanceof GoJsonError || error instanceof DecodeError || error instanceof ConfigEntryError))

@@ -1,6 +1,7 @@
 /**
- * `/v1/event/`: user events. The list is the agent's own, so its index is no log index: it is made of the newest
- * event's ID, goes up and down, and a query blocks only while it is exactly that.
+ * `/v1/event/`: user events. The list is local to the agent, so its index is not a Raft index. The index is derived
+ * from the newest event's ID and is not monotonic, so a query blocks only while the index is equal to the requested
+ * one.
  */
 import type { UserEvent } from '../../model/index.ts';
 import { authorize } from '../agent-acl.ts';
@@ -10,7 +11,7 @@ import { parseIndex, parseTarget, parseWaitMs } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import { type Answer, HttpError, json } from '../response.ts';
 
-/** A wait is prolonged by up to this part of itself, as for every blocking query. */
+/** Jitter adds up to this fraction of the wait time, as for every blocking query. */
 const jitterFraction = 1 / 16;
 
 const eventView = (event: UserEvent): unknown => ({
@@ -35,7 +36,7 @@ async function fire(api: Api, request: ApiRequest): Promise<Answer> {
   const target = parseTarget(request, api.options());
   if (request.name === '') throw new HttpError(400, 'Missing name');
   const { query } = request;
-  // A chunked body is not looked at.
+  // A chunked body is ignored.
   const payload = (request.contentLength ?? 0) > 0 ? await request.body() : null;
   const wanted = {
     Name: request.name,
@@ -45,7 +46,7 @@ async function fire(api: Api, request: ApiRequest): Promise<Answer> {
     TagFilter: query.get('tag'),
   };
   const event = await api.agent.events.fire(wanted, target).catch((error: unknown) => {
-    // In these words whoever refused it, without the way that the refusal came.
+    // Return the plain message, without the prefixes that RPC forwarding adds.
     const isRefused = error instanceof Error && error.message.includes('Permission denied');
     throw isRefused ? new HttpError(403, 'Permission denied') : error;
   });
@@ -70,7 +71,7 @@ async function listEvents(api: Api, request: ApiRequest): Promise<Answer> {
   return json(request, events.map(eventView), [['X-Consul-Index', String(indexOf(events))]]);
 }
 
-/** Waits until `isOther`, or the time is over; rejects when the client goes. */
+/** Waits until `hasChanged` returns true or the timeout expires. Rejects if the client disconnects. */
 function changed(
   { agent, clock, random }: Api,
   request: ApiRequest,
@@ -101,7 +102,7 @@ function changed(
   });
 }
 
-/** The two halves of the newest event's ID, one over the other; 1 without events. */
+/** Returns the XOR of the two halves of the newest event's ID, or 1 if there are no events. */
 function indexOf(events: readonly UserEvent[]): bigint {
   const newest = events.at(-1);
   if (newest === undefined) return 1n;

@@ -1,4 +1,4 @@
-/** `/v1/internal/federation-state`: where the mesh gateways of each datacenter are. */
+/** `/v1/internal/federation-state`: the mesh gateways of each datacenter. */
 import type { FederationState } from '../../model/index.ts';
 import type { Api } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
@@ -51,7 +51,7 @@ async function get(api: Api, request: ApiRequest): Promise<Answer> {
   if (request.name === '') throw badRequest('Missing datacenter name');
   const signal = readSignal(request, options);
   const { reply } = await readWithMeta(options, (query) =>
-    // Sic: which one is asked about stands where other calls say who is asked.
+    // As in Consul, `Datacenter` is the subject of this RPC and `TargetDatacenter` is its destination.
     api.caller.call(
       'FederationState.Get',
       { ...query, Datacenter: request.name, TargetDatacenter: query.Datacenter },

@@ -87,7 +87,7 @@ async function summariesOf(
   );
 }
 
-/** Where DNS finds the ingress gateways of a service. */
+/** Returns a function that builds the ingress DNS name of a service. */
 function ingressName(api: Api): (service: string) => string {
   const { datacenter, dnsDomain } = api.options();
   const domain = dnsDomain.endsWith('.') ? dnsDomain : `${dnsDomain}.`;

@@ -105,7 +105,10 @@ function parsePassing(request: ApiRequest): boolean {
 type Entries = readonly CheckServiceNode[];
 const passingLists = new WeakMap<Entries, Entries | Promise<Entries>>();
 
-/** The instances whose every check is passing; the same list for the same list, so that its JSON is remembered too. */
+/**
+ * Returns the instances whose checks all pass. The result is memoized per input list, so that its encoded JSON is
+ * cached too.
+ */
 function passingOnly(clock: Clock, all: Entries): Entries | Promise<Entries> {
   let passing = passingLists.get(all);
   if (passing === undefined) {

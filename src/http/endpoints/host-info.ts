@@ -1,10 +1,10 @@
-/** `/v1/agent/host`: the machine under the agent, in the field names Consul's clients know. */
+/** `/v1/agent/host`: information about the host, with the field names that Consul clients expect. */
 import { readFileSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import os from 'node:os';
 import type { Clock } from '../../interfaces/index.ts';
 
-/** What can be learned without special rights; what cannot is named in `Errors`. */
+/** Collects what is available without privileges. Failures are listed in `Errors`. */
 export async function collectHostInfo(clock: Clock): Promise<unknown> {
   const errors: string[] = [];
   const total = os.totalmem();
@@ -53,7 +53,7 @@ export async function collectHostInfo(clock: Clock): Promise<unknown> {
   };
 }
 
-/** Linux tells the number of processes in the fourth field of /proc/loadavg; 0 elsewhere. */
+/** Reads the number of processes from the fourth field of /proc/loadavg. Returns 0 on systems other than Linux. */
 function processCount(): number {
   try {
     return Number(readFileSync('/proc/loadavg', 'utf8').split(/[ /]/)[4]) || 0;

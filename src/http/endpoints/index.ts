@@ -1,4 +1,4 @@
-/** The table of the endpoints below `/v1/`: each group is a file of this folder and one line here. */
+/** Lists the endpoints below `/v1/`. Each group has one file in this folder and one line here. */
 import type { Snapshots } from '../../server/index.ts';
 import type { Api } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
@@ -34,7 +34,7 @@ import { usageEndpoints } from './usage.ts';
 export { profilingEndpoints, requireDebug } from './profiling.ts';
 export { uiEndpoints } from './ui-files.ts';
 
-/** @param snapshots without it there is no `/v1/snapshot`. */
+/** @param snapshots if undefined, `/v1/snapshot` is not served. */
 export function apiEndpoints(api: Api, snapshots: Snapshots | undefined): readonly Endpoint[] {
   return [
     ...aclEndpoints(api),

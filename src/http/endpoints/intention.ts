@@ -1,4 +1,4 @@
-/** `/v1/connect/intentions`: who may talk to whom. */
+/** `/v1/connect/intentions`: the rules that allow or deny connections between services. */
 import { GoJsonError, parseGoJson } from '../../codec/index.ts';
 import {
   CallError,
@@ -30,7 +30,7 @@ const intentionBody = struct<Intention>({
   DefaultAddr: ['DefaultAddr', string],
   DefaultPort: ['DefaultPort', int],
   Meta: ['Meta', map(string, '')],
-  // Known, because clients send back what they have read; the server makes its own.
+  // These fields are accepted because clients send back what they have read, but the server computes them.
   Precedence: ['Precedence', ignored],
   CreatedAt: ['CreatedAt', ignored],
   UpdatedAt: ['UpdatedAt', ignored],
@@ -122,7 +122,7 @@ async function read(api: Api, request: ApiRequest): Promise<Answer> {
   } catch (error) {
     if (!(error instanceof CallError)) throw error;
     if (error.message === 'Intention not found') return text(404, error.message);
-    // The server does not say whose fault an error is; this one is the client's.
+    // RPC errors carry no status code. This one is a client error.
     if (error.message.includes('UUID')) throw badRequest(error.message);
     throw error;
   }
@@ -178,7 +178,7 @@ async function check(api: Api, request: ApiRequest): Promise<Answer> {
   return json(request, { Allowed: reply.Allowed });
 }
 
-/** `exact`: the one intention between two names, as newer versions have it in the place of IDs. */
+/** `exact` identifies an intention by its source and destination, as newer Consul versions do instead of using IDs. */
 async function readExact(api: Api, request: ApiRequest): Promise<Answer> {
   const options = parseReadOptions(request, api.options());
   const ends = exactEnds(request);
@@ -199,7 +199,7 @@ async function setExact(api: Api, request: ApiRequest): Promise<Answer> {
   return json(request, true);
 }
 
-/** One that is not there is no error. */
+/** Deleting an intention that does not exist succeeds. */
 async function removeExact(api: Api, request: ApiRequest): Promise<Answer> {
   const target = parseTarget(request, api.options());
   const ends = exactEnds(request);
@@ -234,7 +234,7 @@ function required(request: ApiRequest, name: string): string {
   return request.query.get(name);
 }
 
-/** `name` or `namespace/name`. */
+/** Parses `name` or `namespace/name`. */
 function entryOf(given: string, parameter: string): IntentionMatchEntry {
   const parts = given.split('/');
   if (parts.length > 2) {

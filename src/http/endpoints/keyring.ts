@@ -1,4 +1,4 @@
-/** `/v1/operator/keyring`: the keys that gossip is encrypted with. */
+/** `/v1/operator/keyring`: manages the gossip encryption keys. */
 import { multiErrorText } from '../../lib/index.ts';
 import type { KeyringRequest, KeyringResponse } from '../../model/index.ts';
 import type { Api } from '../endpoint-context.ts';
@@ -8,7 +8,7 @@ import { parseBool, parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import { type Answer, badRequest, empty, HttpError, json } from '../response.ts';
 
-/** Through how many other members answers may come as well. */
+/** The maximum number of other members that also relay each response. */
 const relayFactorMax = 5;
 
 const keyringBody = struct<{ readonly Key: string }>({ Key: ['Key', string] });
@@ -33,7 +33,7 @@ async function change(api: Api, request: ApiRequest, operation: 'install' | 'use
   return empty();
 }
 
-/** @throws HttpError with what went wrong in each pool and on each member. */
+/** @throws HttpError that lists the errors of each pool and member. */
 async function operate(
   api: Api,
   request: ApiRequest,

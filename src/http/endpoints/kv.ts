@@ -1,4 +1,4 @@
-/** `/v1/kv/`: keys are bytes from the path, values raw bodies. */
+/** `/v1/kv/`: the key/value store. Keys are the bytes of the path, and values are raw bodies. */
 import { type ByteString, byteStringToUtf8 } from '../../lib/index.ts';
 import type { DirEntry, KvOp, KVSRequest } from '../../model/index.ts';
 import type { Api } from '../endpoint-context.ts';
@@ -12,7 +12,7 @@ import { type Answer, Body, empty, type Header, HttpError, json, jsonBody } from
 const entries = new ListEncoder(kvView);
 const keyNames = new TextsEncoder<ByteString>(byteStringToUtf8);
 
-/** Headers that keep a browser from running what somebody stored. */
+/** These headers prevent a browser from executing a stored value. */
 const rawHeaders: readonly Header[] = [
   ['Content-Type', 'text/plain'],
   ['X-Content-Type-Options', 'nosniff'],
@@ -130,19 +130,20 @@ function refuseConflicts(request: ApiRequest, names: readonly string[]): void {
 
 const uint64Max = 2n ** 64n - 1n;
 
-/** @throws Error with Go's text; a bad number is a 500 here. */
+/** @throws HttpError with Go's error text and, as in Consul, status 500. */
 export function parseUint64(text: string): bigint {
   if (!/^\d+$/.test(text)) {
     throw new HttpError(500, `strconv.ParseUint: parsing ${JSON.stringify(text)}: invalid syntax`);
   }
-  // Reading a number takes the square of its length, and the client chose it: long ones are refused unread.
+  // Parsing a BigInt takes quadratic time and the client controls the length, so long numbers are rejected before
+  // parsing.
   if (!/^0*\d{1,20}$/.test(text) || BigInt(text) > uint64Max) {
     throw new HttpError(500, `strconv.ParseUint: parsing ${JSON.stringify(text)}: value out of range`);
   }
   return BigInt(text);
 }
 
-/** Indexes stay below 2^53; a larger one equals none of them, as does this. */
+/** Clamps to 2^53 - 1. Real indexes are lower, so the clamped value matches none of them either. */
 export function toIndex(number: bigint): number {
   return number > BigInt(Number.MAX_SAFE_INTEGER) ? Number.MAX_SAFE_INTEGER : Number(number);
 }

@@ -1,6 +1,7 @@
 /**
- * Certificates of the services on this agent. The key is made here and never leaves; the servers sign. One certificate
- * is kept per service and token, and replaced long before it ends or when the root has changed.
+ * Obtains and caches leaf certificates for local services. The private key is generated on this agent, and the servers
+ * only sign the CSR. One certificate is cached per service and token, and it is renewed well before it expires or when
+ * the root changes.
  */
 import { generateKeyPairSync } from 'node:crypto';
 import { makeCertificateRequest } from '../../codec/index.ts';
@@ -22,9 +23,9 @@ export interface LeafCertificate extends IssuedCert {
   readonly PrivateKeyPEM: string;
 }
 
-/** Certificates kept; at more, the oldest goes. */
+/** The maximum number of cached certificates. The oldest is evicted first. */
 const certificatesMax = 4096;
-/** A certificate is replaced when this part of its life is over. */
+/** A certificate is renewed after this fraction of its lifetime. */
 const renewAfter = 0.8;
 
 interface Kept {
@@ -56,7 +57,10 @@ export class LeafCertificates {
     this.#agent = agent;
   }
 
-  /** The certificate of a service, and whether it was there already. @throws CallError the servers' refusal. */
+  /**
+   * Returns the certificate of a service and whether it came from the cache.
+   * @throws CallError if the servers reject the request.
+   */
   async get(
     service: string,
     target: { readonly Datacenter: string; readonly Token?: string },
@@ -64,7 +68,7 @@ export class LeafCertificates {
     const { reply } = await this.#cache.read('ConnectCA.Roots', target);
     const { ActiveRootID, TrustDomain } = reply;
     const key = boundedKey(JSON.stringify([target.Datacenter, target.Token ?? '', service]));
-    // Without the stored certificate the servers decide again, and their refusal is the response.
+    // Evicting the certificate makes the servers authorize the request again, and their error becomes the response.
     if (this.#kept.has(key) && !(await this.#isPermitted(service, target.Token ?? ''))) this.#kept.delete(key);
     const kept = this.#kept.get(key);
     if (kept !== undefined && kept.rootId === ActiveRootID && !this.#isOld(kept.leaf)) {
@@ -74,7 +78,8 @@ export class LeafCertificates {
     try {
       leaf = await this.#issue(service, TrustDomain, target);
     } catch (error) {
-      // After a change of the root everybody asks at once; the certificate at hand is good for as long as it says.
+      // After a root rotation all agents renew at once and hit the rate limit. The cached certificate remains usable
+      // until it expires.
       const isRefusedForNow = error instanceof CallError && error.message.includes(signingRateExceeded);
       if (!isRefusedForNow || kept === undefined || this.#hasEnded(kept.leaf)) throw error;
       return { leaf: kept.leaf, hit: true };

@@ -1,4 +1,4 @@
-/** `/v1/operator/`: the servers themselves. */
+/** `/v1/operator/`: Raft and autopilot administration. */
 import { formatGoDuration } from '../../codec/index.ts';
 import type { AutopilotConfig } from '../../model/index.ts';
 import type { Api } from '../endpoint-context.ts';
@@ -87,7 +87,7 @@ async function autopilotConfiguration(api: Api, request: ApiRequest): Promise<An
   });
 }
 
-/** The whole object: what is not given becomes zero. */
+/** Replaces the whole configuration. Omitted fields get their zero values. */
 async function setAutopilotConfiguration(api: Api, request: ApiRequest): Promise<Answer> {
   const target = parseTarget(request, api.options());
   const given = decodeBody(await request.body(), autopilotBody, 'Bad request: Error parsing autopilot config: ');
@@ -118,7 +118,7 @@ function parseCas(text: string): number {
   }
 }
 
-/** A time as the peer rounds it. */
+/** Formats a time rounded to the second, as Consul does. */
 function toTheSecond(ms: number): string {
   return `${new Date(Math.round(ms / 1000) * 1000).toISOString().slice(0, 19)}Z`;
 }
@@ -129,7 +129,7 @@ async function serverHealth(api: Api, request: ApiRequest): Promise<Answer> {
   const shown = {
     Healthy: health.Healthy,
     FailureTolerance: health.FailureTolerance,
-    // Before anything was measured there is no list.
+    // The list is null before the first health check.
     Servers:
       health.Servers.length === 0
         ? null
@@ -150,11 +150,11 @@ async function serverHealth(api: Api, request: ApiRequest): Promise<Answer> {
   };
   if (health.Healthy) return json(request, shown);
   const answer = json(request, shown, [], 429);
-  // Sic: the peer says the status before it knows what the body is.
+  // Matches Consul, which writes the status before it sets the content type.
   return { ...answer, headers: [['Content-Type', textType]] };
 }
 
-/** The health of the servers as newer versions tell it: by ID, with their parts in the cluster. */
+/** Reports server health in the format of newer Consul versions: keyed by ID, with each server's Raft role. */
 async function autopilotState(api: Api, request: ApiRequest): Promise<Answer> {
   const { query } = parseReadOptions(request, api.options());
   const { Healthy, FailureTolerance, Servers } = await api.caller.call('Operator.ServerHealth', query);
@@ -162,7 +162,7 @@ async function autopilotState(api: Api, request: ApiRequest): Promise<Answer> {
   const state = {
     Healthy,
     FailureTolerance,
-    // Differs only where servers stand by for others, which is not known here.
+    // This differs only with redundancy zones, which are not supported.
     OptimisticFailureTolerance: FailureTolerance,
     Servers: new Map(
       Servers.map((server) => [

@@ -1,7 +1,7 @@
 import type { Endpoint } from '../endpoint.ts';
 /**
- * What newer versions list of services shared with other clusters. None are shared here, and tools that ask for the
- * lists go on with empty ones.
+ * Serves empty lists of peerings and exported services. Cluster peering is not supported, but tools for newer Consul
+ * versions request these lists.
  */
 import { json } from '../response.ts';
 

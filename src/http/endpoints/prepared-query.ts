@@ -1,4 +1,4 @@
-/** `/v1/query`: prepared queries, stored, executed and explained. */
+/** `/v1/query`: stores, executes and explains prepared queries. */
 import { isIP } from 'node:net';
 import { inTurns, mapping } from '../../interfaces/index.ts';
 import {
@@ -119,7 +119,7 @@ const queryView = (query: PreparedQuery): Readonly<Record<string, unknown>> => (
 
 const queries = new ListEncoder(queryView);
 
-/** Here null and [] stay what they are. */
+/** Unlike other views, this one preserves the difference between null and []. */
 const resultNodeView = ({ Node, Service, Checks }: CheckServiceNode): unknown => ({
   Node: nodeView(Node),
   Service: { ...serviceView(Service), Tags: Service.Tags },
@@ -162,7 +162,10 @@ async function create(api: Api, request: ApiRequest): Promise<Answer> {
   return json(request, { ID });
 }
 
-/** Methods below a query have their own way: the answers to other ones are not those of the rest of the API. */
+/**
+ * Dispatches on the method itself, because the OPTIONS and 405 responses below `/v1/query/` differ from the rest of the
+ * API.
+ */
 async function specific(api: Api, request: ApiRequest): Promise<Answer> {
   const { name, method } = request;
   const action = ['/execute', '/explain'].find((suffix) => name.endsWith(suffix));
@@ -190,7 +193,7 @@ async function get(api: Api, request: ApiRequest, QueryID: string): Promise<Answ
 async function change(api: Api, request: ApiRequest, ID: string): Promise<void> {
   const target = parseTarget(request, api.options());
   const update = request.method === 'PUT';
-  // A chunked body is not looked at.
+  // A chunked body is ignored.
   const given = update && (request.contentLength ?? 0) > 0 ? decodeBody(await request.body(), queryBody) : {};
   const Op = update ? 'update' : 'delete';
   await api.caller.call('PreparedQuery.Apply', { ...target, Op, Query: { ...emptyQuery, ...given, ID } });
@@ -275,7 +278,7 @@ function parseConnect(request: ApiRequest): boolean {
   return parsed;
 }
 
-/** The client's address: what a proxy says it is, else the connection's. */
+/** Returns the client's address from `X-Forwarded-For`, or else from the connection. */
 function clientIp(request: ApiRequest): string {
   const [forwarded = ''] = request.header('x-forwarded-for').split(',');
   return isIP(forwarded.trim()) === 0 ? request.remoteAddress : forwarded.trim();
@@ -286,7 +289,7 @@ async function orNotFound<T>(read: () => Promise<T>): Promise<T> {
     return await read();
   } catch (error) {
     const cause = error instanceof FailedRead ? error.cause : error;
-    // A text that has come through other servers has something before it.
+    // An error that other servers forwarded has a prefix.
     if (cause instanceof CallError && cause.message.includes(queryNotFound)) throw new HttpError(404, cause.message);
     throw error;
   }

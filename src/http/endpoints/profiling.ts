@@ -1,7 +1,6 @@
 /**
- * `/debug/pprof/`: what this process does with its time and memory. The addresses are Go's, so that tools which collect
- * them work; what they get is what V8 can tell: CPU profiles and heap figures as JSON, for the developer tools of a
- * browser.
+ * `/debug/pprof/`: CPU and memory profiling. The paths are those of Go, so that collection tools work. The content
+ * comes from V8: CPU profiles for browser developer tools, and heap statistics as JSON.
  */
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
 import { sleep } from '../../interfaces/index.ts';
@@ -13,7 +12,7 @@ import { type Answer, Body, HttpError, text } from '../response.ts';
 import type { RouteWith } from '../route-permissions.ts';
 import { redactedCommandLine } from './command-line.ts';
 
-/** Length of a profile that is not asked for by `seconds`. */
+/** The duration of a profile if `seconds` is omitted. */
 const profileSecondsDefault = 30;
 const traceSecondsDefault = 1;
 const secondsMax = 300;
@@ -28,11 +27,11 @@ cmdline    the command line, without values that can be secret
 `;
 
 export function profilingEndpoints(api: Api): readonly Endpoint[] {
-  /** V8 makes one profile at a time. */
+  /** V8 records only one profile at a time. */
   let profiling = false;
   const profile = async (request: ApiRequest, secondsDefault: number): Promise<Answer> => {
     const seconds = parseSeconds(request.query.get('seconds'), secondsDefault);
-    // Brings worker threads along: too much for every start.
+    // Imported lazily, because it loads the worker threads module, which would slow every start.
     const { Session } = await import('node:inspector/promises');
     if (profiling) throw new HttpError(500, 'Could not enable CPU profiling: cpu profiling already in use');
     profiling = true;
@@ -66,7 +65,7 @@ export function profilingEndpoints(api: Api): readonly Endpoint[] {
   ];
 }
 
-/** @throws HttpError while neither `enable_debug` is set nor ACLs say who may. */
+/** @throws HttpError unless the token has `operator:read`, or ACLs are disabled and `enable_debug` is set. */
 export async function requireDebug(api: Api, request: ApiRequest): Promise<void> {
   const authorizer = await authorize(api, request);
   if (authorizer === null) {

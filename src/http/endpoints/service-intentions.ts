@@ -1,5 +1,5 @@
 import { inTurns } from '../../interfaces/index.ts';
-/** Config entries of the kind `service-intentions`, by the calls for intentions that servers of every version know. */
+/** Implements `service-intentions` config entries with the intention RPCs that servers of every version support. */
 import {
   changesTo,
   defaultNamespace,
@@ -20,7 +20,7 @@ interface Read {
   readonly headers: readonly Header[];
 }
 
-/** Those of one name, or of all. */
+/** Reads the entry of one service, or all entries if `name` is undefined. */
 export async function readServiceIntentions(
   api: Api,
   { query }: ReadOptions,
@@ -34,14 +34,14 @@ export async function readServiceIntentions(
       headers: metaHeaders(reply, null),
     };
   }
-  // Takes the right to read the destination, where a list shows in part what the rights allow.
+  // Match fails without read permission on the destination, whereas List would return a filtered result.
   const Match = { Type: 'destination' as const, Entries: [{ Namespace: defaultNamespace, Name: name }] };
   const reply = await api.caller.call('Intention.Match', { ...query, Match }, signal);
   const intentions = intentionsTo(name, reply.Matches[0] ?? []);
   return { entries: intentions.length === 0 ? [] : [intentions], headers: metaHeaders(reply, null) };
 }
 
-/** Makes these the only intentions to a service. Where it fails half way, the same request once more completes it. */
+/** Replaces all intentions to a service. This is not atomic, but repeating a failed request completes it. */
 export async function setIntentionsTo(
   api: Api,
   target: WriteRequest,

@@ -1,9 +1,9 @@
 import { type Clock, inTurns, selecting, visitInTurns } from '../../interfaces/index.ts';
-/** What the UI's list shows of a service: how many instances, how they are. */
+/** Summarizes each service for the UI's list, with its instance count and health. */
 import { sorting, WideMap } from '../../lib/index.ts';
 import type { GatewayService, ServiceInfo } from '../../model/index.ts';
 
-/** Service metadata that says which tool registered it. */
+/** The service metadata key that names the tool that registered the service. */
 const externalSourceKey = 'external-source';
 
 interface Summary {
@@ -11,14 +11,14 @@ interface Summary {
   kind: string;
   readonly tags: Set<string>;
   readonly nodes: string[];
-  /** Made when they get something: few have any, and there may be 100,000 services. */
+  /** Allocated lazily, because few services need them and there may be 100,000 services. */
   proxyFor: Set<string> | null;
   externalSources: Set<string> | null;
   readonly addresses: string[];
   readonly checks: { passing: number; warning: number; critical: number };
 }
 
-/** A line of the list. */
+/** One row of the list. */
 export interface ServiceLine {
   readonly Name: string;
   readonly Nodes: readonly string[] | null;
@@ -26,8 +26,8 @@ export interface ServiceLine {
 }
 
 /**
- * Summaries by name, made in turns of the event loop: the dump is the whole catalog, of one moment.
- * @param ingressName the DNS name of a service behind an ingress gateway, with its final dot.
+ * Returns summaries sorted by name. The work is time-sliced, because the dump is a snapshot of the whole catalog.
+ * @param ingressName returns the DNS name of a service behind an ingress gateway, with its trailing dot.
  */
 export async function summarizeServices(
   clock: Clock,
@@ -68,7 +68,7 @@ export async function summarizeServices(
 }
 
 function* viewing(all: Iterable<Summary>): Generator<void, readonly ServiceLine[]> {
-  // Even to make a list of them takes turns.
+  // Even copying the summaries to an array is time-sliced.
   const summaries = yield* selecting(all, () => true);
   const views: ServiceLine[] = [];
   for (const summary of yield* sorting(summaries, (a, b) => (a.name < b.name ? -1 : 1))) {
@@ -84,7 +84,7 @@ function addressesOf(link: GatewayService, ingressName: (service: string) => str
   return hosts.map((host) => `${host}:${link.Port ?? 0}`);
 }
 
-/** @param nodes in order */
+/** @param nodes the sorted node names. */
 function view(summary: Summary, nodes: readonly string[]): ServiceLine {
   return {
     Kind: summary.kind || undefined,

@@ -1,4 +1,4 @@
-/** `/v1/session/`: leases in whose name KV locks are held. */
+/** `/v1/session/`: sessions, the leases that hold KV locks. */
 import {
   type IndexedSessions,
   serfHealthCheckId,
@@ -22,9 +22,9 @@ import type { ApiRequest } from '../request.ts';
 import { type Answer, HttpError, json, jsonBody } from '../response.ts';
 import { nodeName } from './catalog.ts';
 
-/** Lock delay of a session that does not say how long, ns. */
+/** The default lock delay of a session (ns). */
 const lockDelayNsDefault = 15e9;
-/** Numbers below this are seconds, others nanoseconds. */
+/** Numbers below this limit are seconds, and the others are nanoseconds. */
 const lockDelaySecondsEnd = 1000;
 
 const sessions = new ListEncoder<Session>((session) => ({
@@ -46,7 +46,7 @@ type SessionBody = Required<Pick<SessionRequest['Session'], 'Node' | 'Name' | 'L
   readonly NodeChecks: readonly string[];
   readonly ServiceChecks: readonly SessionServiceCheck[];
   readonly Checks: readonly string[];
-  /** These have no effect, but their types are looked at. */
+  /** These fields have no effect, but their types are validated. */
   readonly ID: string;
   readonly CreateIndex: number;
   readonly ModifyIndex: number;
@@ -93,7 +93,7 @@ export function sessionEndpoints(api: Api): readonly Endpoint[] {
 
 async function create(api: Api, request: ApiRequest): Promise<Answer> {
   const target = parseTarget(request, api.options());
-  // A body without a length is not looked at.
+  // A body without `Content-Length` is ignored.
   const body = (request.contentLength ?? 0) > 0 ? decodeBody<SessionBody>(await request.body(), sessionStruct) : {};
   const { ID: _, CreateIndex: __, ModifyIndex: ___, ...given } = body;
   const Session: SessionRequest['Session'] = {
@@ -108,8 +108,8 @@ async function create(api: Api, request: ApiRequest): Promise<Answer> {
 }
 
 /**
- * Which checks end the session: the node's health by default. An empty list in the old form (`Checks`) or the new one
- * means none of that kind.
+ * Returns the checks whose failure invalidates the session. The default is the node's Serf check. An empty list in the
+ * old field (`Checks`) or the new one (`NodeChecks`) means no checks of that kind.
  */
 function boundChecks(given: Partial<SessionBody>): Pick<Session, 'NodeChecks' | 'Checks'> {
   const { Checks, NodeChecks = [serfHealthCheckId] } = given;

@@ -1,4 +1,4 @@
-/** `/v1/snapshot`: the state of all as a file, and back. Files are never held whole. */
+/** `/v1/snapshot`: saves and restores the cluster state. Archives are streamed and never held in memory. */
 import type { Snapshots, SnapshotTarget } from '../../server/index.ts';
 import type { Api } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';

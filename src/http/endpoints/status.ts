@@ -1,7 +1,7 @@
 import type { Api } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { parseReadOptions, parseTarget } from '../read-options.ts';
-/** `/v1/status/`: who leads, and who votes. Never blocks, but looks at the parameters. */
+/** `/v1/status/`: the Raft leader and voters. These reads never block, but their parameters are validated. */
 import { json } from '../response.ts';
 import type { RouteWith } from '../route-permissions.ts';
 

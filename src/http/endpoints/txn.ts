@@ -1,6 +1,6 @@
 /**
- * `/v1/txn`: operations on keys and the catalog, together or not at all. Those that only read go another way, past the
- * log, where consistency modes count.
+ * `/v1/txn`: atomic transactions on keys and the catalog. Read-only transactions bypass the Raft log and honor the
+ * consistency mode.
  */
 import { byteStringToUtf8, goQuote } from '../../lib/index.ts';
 import { isTxnRead, type TxnOp, type TxnReadResponse, type TxnResponse, type TxnResult } from '../../model/index.ts';
@@ -13,7 +13,7 @@ import { metaHeaders, parseReadOptions, parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import { type Answer, HttpError, json } from '../response.ts';
 
-/** Operations in one transaction. */
+/** The maximum number of operations in a transaction. */
 const opsMax = 64;
 
 export function txnEndpoints(api: Api): readonly Endpoint[] {
@@ -25,7 +25,7 @@ async function txn(api: Api, request: ApiRequest): Promise<Answer> {
   if (ops.every(isTxnRead)) {
     const options = parseReadOptions(request, api.options());
     const reply = await api.caller.call('Txn.Read', { ...options.query, Ops: ops });
-    // It does not block: no index.
+    // The read does not block, so the index header is omitted.
     return answer(request, reply, metaHeaders(reply, null).slice(1));
   }
   const reply = await api.caller.call('Txn.Apply', { ...parseTarget(request, api.options()), Ops: ops });
@@ -69,7 +69,7 @@ function answer(
   return json(request, shown, headers, reply.Errors === null ? 200 : 409);
 }
 
-/** Here null and [] stay what they are. */
+/** Unlike other views, this one preserves the difference between null and []. */
 function resultView(result: TxnResult): unknown {
   if ('KV' in result) return { KV: kvView(result.KV) };
   if ('Node' in result) return { Node: nodeView(result.Node) };

@@ -1,4 +1,4 @@
-/** What is below `ui_content_path`: our own interface, or the files of another in `ui_dir`. */
+/** Serves `ui_content_path` with the built-in UI or the files in `ui_dir`. */
 import { readFile, realpath, stat } from 'node:fs/promises';
 import { extname, join, sep } from 'node:path';
 import { type ByteString, byteStringToUtf8 } from '../../lib/index.ts';
@@ -46,7 +46,7 @@ export function uiEndpoints(api: Api): readonly Endpoint[] {
   ];
 }
 
-/** Pages are routes inside the UI: what is no file is its start page. */
+/** Falls back to the index page for a path that is not a file, because the UI routes on the client. */
 async function file(dir: string, suffix: ByteString): Promise<Answer> {
   const found = (await read(dir, byteStringToUtf8(suffix))) ?? (await read(dir, indexFile));
   return found ?? text(404, `404 page not found: ui_dir has no ${indexFile}`);
@@ -56,7 +56,7 @@ async function read(dir: string, name: string): Promise<Answer | null> {
   try {
     const root = await realpath(dir);
     const path = await realpath(join(root, name));
-    // Neither a link nor an encoded path leads out.
+    // Symbolic links and encoded paths must not escape the directory.
     if (!path.startsWith(root + sep)) return null;
     const { size, isFile } = await stat(path).then((all) => ({ size: all.size, isFile: all.isFile() }));
     if (!isFile || size > fileBytesMax) return null;

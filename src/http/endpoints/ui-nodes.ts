@@ -1,4 +1,4 @@
-/** `/v1/internal/ui/`: nodes with everything on them, in one read. */
+/** `/v1/internal/ui/`: reads nodes together with their services and checks. */
 import type { QueryMeta } from '../../model/index.ts';
 import type { Api } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
@@ -35,7 +35,7 @@ async function nodeInfo(api: Api, request: ApiRequest): Promise<Answer> {
   return node === undefined ? empty(404) : jsonBody(nodeInfoBody(node, request), metaHeaders(reply, null));
 }
 
-/** A person looking at the UI is better served by an old answer than by none. */
+/** Retries as a stale read if there is no leader, because stale data is more useful in the UI than an error. */
 export async function readEvenWithoutLeader<R extends QueryMeta>(
   options: ReadOptions,
   call: (query: ReadOptions['query']) => Promise<R>,

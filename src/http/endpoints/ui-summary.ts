@@ -1,8 +1,9 @@
 import { inTurns } from '../../interfaces/index.ts';
 /**
- * `/v1/internal/ui/summary`: a line for each service and node of a datacenter, for lists that hold ten thousand. Where
- * servers cannot tell it, or this token may not see everything, it is made of the records that it may see. The names of
- * this host's containers come along: a page has few connections, and those that wait hold them.
+ * `/v1/internal/ui/summary`: one compact row per service and node of a datacenter, for lists of 10,000 entries. If the
+ * servers lack the RPC or the token cannot read everything, the summary is computed from the readable records. The
+ * names of this host's containers are included, because a browser has few connections per host and each blocking query
+ * occupies one.
  */
 import { WideMap } from '../../lib/index.ts';
 import {
@@ -24,12 +25,15 @@ import type { ApiRequest } from '../request.ts';
 import { type Answer, type Body, jsonBody } from '../response.ts';
 import { readEvenWithoutLeader } from './ui-nodes.ts';
 
-/** The answer's body. */
+/** The response body. */
 export interface SummaryView {
-  /** By name. */
+  /** Sorted by name. */
   readonly Services: readonly ServiceSummary[];
   readonly Nodes: readonly NodeSummary[];
-  /** Of this host; none for another datacenter, and none without `agent:read`. A change of them alone wakes nobody. */
+  /**
+   * The containers of this host. Empty for another datacenter or without `agent:read`. A change to this list alone does
+   * not wake blocking queries.
+   */
   readonly Containers: readonly ContainerName[];
 }
 
@@ -38,7 +42,7 @@ export interface ContainerName {
   readonly Node: string;
 }
 
-/** All who ask between two changes get the same bytes: the lists are the same objects until something has changed. */
+/** Caches encoded bodies by list identity. The lists remain the same objects until the state changes. */
 const bodies = new WeakMap<
   readonly ServiceSummary[],
   { readonly of: Containers; readonly body: Body | Promise<Body> }
@@ -66,7 +70,7 @@ async function readSummary(api: Api, request: ApiRequest): Promise<Answer> {
   });
   const { Services, Nodes } = reply;
   const Containers = await containersFor(api, request, options.query.Datacenter);
-  // Not for `-dev`, which makes all answers pretty: white space would be two thirds of it.
+  // Ignore the `pretty` option that `-dev` sets, because whitespace would be two thirds of the body.
   const pretty = request.query.has('pretty');
   const known = pretty ? undefined : bodies.get(Services);
   if (known?.of === Containers) return jsonBody(known.body, metaHeaders(reply, null));
@@ -94,7 +98,7 @@ async function summaryOfRecords(
   query: ReadOptions['query'],
   signal: AbortSignal | undefined,
 ): Promise<QueryMeta & Summary> {
-  // Both have the same index, so the second has nothing to wait for.
+  // Both RPCs have the same index, so the second one must not block.
   const { Dump, ...meta } = await api.caller.call('Internal.NodeDump', query, signal);
   const { MinQueryIndex: _, ...now } = query;
   const { Nodes: instances } = await api.caller.call('Internal.ServiceDump', now, signal);

@@ -1,5 +1,5 @@
 import { inTurns } from '../../interfaces/index.ts';
-/** `/v1/operator/usage`: how many services, instances and nodes a datacenter has, as newer versions count them. */
+/** `/v1/operator/usage`: counts the services, instances and nodes of a datacenter, as newer Consul versions do. */
 import type { NodeInfo, QueryMeta } from '../../model/index.ts';
 import type { Api } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
@@ -7,10 +7,10 @@ import { metaHeaders, parseReadOptions, readSignal } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import { type Answer, json } from '../response.ts';
 
-/** Kinds of services that belong to the mesh; those that speak its protocol themselves are counted as another. */
+/** The service kinds of the mesh. Connect-native services are counted as an additional kind. */
 const meshKinds = ['connect-proxy', 'ingress-gateway', 'mesh-gateway', 'terminating-gateway'] as const;
 const native = 'connect-native';
-/** The servers' own. */
+/** The name of the service that servers register for themselves. */
 const serversName = 'consul';
 
 export function usageEndpoints(api: Api): readonly Endpoint[] {

@@ -1,13 +1,13 @@
 /**
- * Addresses for callers far away: with `translate_wan_addrs` an answer about another datacenter shows the addresses
- * tagged `wan` in the place of those that only that datacenter can reach.
+ * Implements `translate_wan_addrs`: a response about another datacenter contains the addresses tagged `wan` instead of
+ * those that are reachable only within that datacenter.
  */
 import type { CheckServiceNode, Node, NodeService, ServiceNode } from '../../model/index.ts';
 import type { Api } from '../endpoint-context.ts';
 
 const wan = 'wan';
 
-/** Shows records of `datacenter` as they are to be shown to callers of this agent. */
+/** Functions that translate the addresses in each kind of record. */
 export interface WanAddresses {
   readonly node: (node: Node) => Node;
   readonly service: (service: NodeService) => NodeService;
@@ -15,7 +15,7 @@ export interface WanAddresses {
   readonly entry: (entry: CheckServiceNode) => CheckServiceNode;
 }
 
-/** null when the records are to be shown as they are, which is nearly always. */
+/** Returns null if no translation is needed, which is the usual case. */
 export function wanAddresses(api: Api, datacenter: string): WanAddresses | null {
   const { translateWanAddrs, datacenter: own } = api.options();
   return translateWanAddrs && datacenter !== own ? translated : null;

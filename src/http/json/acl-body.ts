@@ -1,4 +1,4 @@
-/** ACL objects as the API reads them. */
+/** Decodes ACL objects from request bodies. */
 import type {
   ACLAuthMethod,
   ACLBindingRule,
@@ -13,7 +13,7 @@ import type {
 } from '../../model/index.ts';
 import { bool, type Decode, DecodeError, durationNs, freeMap, ignored, list, string, struct } from './decode.ts';
 
-/** Links and identities may come with fields left out. */
+/** Fills in the fields that a link or identity omits. */
 function complete<T extends object>(zero: T, decode: Decode<Partial<T>>): Decode<T> {
   return (value, field) => ({ ...zero, ...decode(value, field) });
 }
@@ -61,7 +61,7 @@ const time: Decode<string> = (value, field) => {
   return text;
 };
 
-/** Indexes, hashes and times of creation come back from clients that read an object before they write it. */
+/** Clients that read an object before writing it send these server-managed fields back. */
 const own = {
   Hash: ['Hash', ignored],
   CreateIndex: ['CreateIndex', ignored],

@@ -1,4 +1,4 @@
-/** ACL objects as the API shows them. */
+/** Formats ACL objects for responses. */
 import { formatGoDuration } from '../../codec/index.ts';
 import type {
   ACLAuthMethod,

@@ -39,7 +39,7 @@ const service: Decode<Unindexed<NodeService>> = (value, field) => {
   return { ...emptyService, ...given };
 };
 
-/** The four durations may come under a second name that older clients write. */
+/** Older clients send three of the durations under a second name. */
 const checkDefinition: Decode<HealthCheckDefinition> = struct<HealthCheckDefinition>({
   HTTP: ['HTTP', string],
   TLSSkipVerify: ['TLSSkipVerify', bool],
@@ -123,7 +123,7 @@ export const registerBody: Decode<Partial<RegisterRequest>> = withNamespaceHint(
 );
 
 interface DeregisterBody extends DeregisterRequest {
-  /** Tolerated: old clients send it. */
+  /** Accepted and ignored, because old clients send it. */
   readonly Address: string;
 }
 
@@ -138,7 +138,7 @@ export const deregisterBody: Decode<Partial<DeregisterBody>> = withNamespaceHint
   }),
 );
 
-/** These endpoints say why they do not know the field `Namespace`. */
+/** Adds an explanation to the error for the unknown field `Namespace`. */
 function withNamespaceHint<T>(decode: Decode<T>): Decode<T> {
   return (value, field) => {
     try {

@@ -1,22 +1,28 @@
 /**
- * Long bodies are made in slices, between which everything else has its turn: a hundred thousand services would hold up
- * gossip, checks and DNS for seconds. Short ones are made at once.
+ * Builds large bodies in time slices, because encoding 100,000 services at once would block gossip, checks and DNS for
+ * seconds. Small bodies are built synchronously.
  */
 import { type Clock, inTurns } from '../../interfaces/index.ts';
 import { ClientGone } from '../request.ts';
 import { Body, type WithLayout } from '../response.ts';
 
-/** Letters that are written as bytes at a time. Until then they are a chain of small texts, which collections copy. */
+/**
+ * The number of characters that are converted to bytes at a time. Until then they form a rope of small strings, which
+ * the garbage collector has to copy.
+ */
 const sliceLettersMin = 64 * 1024;
 
-/** What is known of a body that is to be made: a request has it. */
+/** The context for building a body. `ApiRequest` implements it. */
 export interface BodyPlan extends WithLayout {
   readonly clock: Clock;
-  /** Whether the client has gone. */
+  /** Whether the client has disconnected. */
   readonly abandoned?: boolean;
 }
 
-/** {@link joinPieces} for the one who asks alone: given up with {@link ClientGone} when that one has gone. */
+/**
+ * Like {@link joinChunks}, for a body that is not shared. Throws {@link ClientDisconnectedError} if the client
+ * disconnects.
+ */
 export function joinPiecesFor(plan: BodyPlan, pieces: Iterable<string>): Body | Promise<Body> {
   return joinPieces(whileAsked(plan, pieces), plan.clock);
 }
@@ -29,8 +35,8 @@ function* whileAsked(plan: BodyPlan, pieces: Iterable<string>): Generator<string
 }
 
 /**
- * Joins texts to a body. What they are made of must not change meanwhile.
- * @returns a promise when others have their turn meanwhile.
+ * Joins strings into a body. Their source data must not change until the body is complete.
+ * @returns a promise if the work needs more than one time slice.
  */
 export function joinPieces(pieces: Iterable<string>, clock: Clock): Body | Promise<Body> {
   return inTurns(clock, joining(pieces));

@@ -1,32 +1,38 @@
-/** JSON of long lists and objects, record by record: joined, the pieces are the text that would be written at once. */
+/**
+ * Encodes large JSON arrays and objects one record at a time. The concatenated chunks equal the output of a single
+ * encoding pass.
+ */
 import { encodeGoJson, encodeGoJsonString } from '../../codec/index.ts';
 import { inOnePiece, numberOfName, WideWeakMap } from '../../lib/index.ts';
 import type { WithLayout } from '../response.ts';
 
 type Pieces = Generator<string, undefined>;
 
-/** Something long within a record, written one by one. */
+/** A large field of a record, which is encoded in chunks. */
 export type Long = (layout: WithLayout, depth: number) => Pieces;
 
 interface TextsOptions<T> {
-  /** See {@link WideWeakMap.get}; by default that of who wrote the record last. */
+  /** See {@link WideWeakMap.get}. The default is the record's `ModifyIndex`. */
   readonly numberOf?: (record: T) => number;
-  /** The fields of a record that is too long to be encoded at once, some of them {@link Long}; null for others. */
+  /**
+   * Returns the fields of a record that is too large to encode at once, some of them as {@link ChunkedField}. Returns
+   * null for other records.
+   */
   readonly longView?: (record: T) => Readonly<Record<string, unknown>> | null;
   /**
-   * Whether compact texts are kept, which is the default. Not for tiny records that may be made for one answer alone:
-   * looking for hundreds of thousands of those that are gone holds up the collector of garbage.
+   * Whether compact JSON is cached (the default). Disable this for tiny records that may be created for a single
+   * response, because clearing hundreds of thousands of dead weak entries prolongs garbage collection.
    */
   readonly areKept?: boolean;
 }
 
 /**
- * Of so many records of a list texts are kept. V8 goes through all that is kept weakly while nothing else runs: with the
- * texts of 100,000 services each full collection held the event loop for 40 to 120 ms, and for 15 without them.
+ * The number of records per list whose JSON is cached. V8 scans weak maps during a GC pause: with the JSON of 100,000
+ * services, each major GC blocked the event loop for 40 to 120 ms, compared with 15 ms without it.
  */
 const keptOfListMax = 10_000;
 
-/** Texts of one kind of record. Compact ones are made once, unless that is not worth it. */
+/** Encodes one kind of record and, unless disabled, caches its compact JSON. */
 export class Texts<T extends object> {
   readonly #view: (record: T) => unknown;
   readonly #longView: (record: T) => Readonly<Record<string, unknown>> | null;
@@ -44,7 +50,7 @@ export class Texts<T extends object> {
     this.numberOf = numberOf;
   }
 
-  /** @param number null for a record whose text is not to be kept. */
+  /** @param number null if the record's JSON must not be cached. */
   *pieces(before: string, record: T, number: number | null, layout: WithLayout, depth: number): Pieces {
     const fields = this.#longView(record);
     if (fields !== null) {
@@ -67,7 +73,9 @@ export class Texts<T extends object> {
 
 const writeOf = ({ ModifyIndex = 0 }: { readonly ModifyIndex?: number }): number => ModifyIndex;
 
-/** A value as it stands so many levels deep. Line feeds are only between values: those in strings are escaped. */
+/**
+ * Pretty-prints a value at the given depth. Newlines occur only between values, because those in strings are escaped.
+ */
 function prettyAt(depth: number, value: unknown): string {
   return encodeGoJson(value, { pretty: true })
     .slice(0, -1)
@@ -76,7 +84,7 @@ function prettyAt(depth: number, value: unknown): string {
 
 const indent = '    ';
 
-/** What stands before each element, and before the end of those that hold any. */
+/** Returns the whitespace before each element and before the closing bracket of a non-empty container. */
 export function gaps({ pretty }: WithLayout, depth: number): { readonly inner: string; readonly outer: string } {
   if (!pretty) return { inner: '', outer: '' };
   const outer = `\n${indent.repeat(depth)}`;
@@ -99,7 +107,7 @@ export function* listPieces<T extends object>(
   yield before.startsWith('[') ? '[]' : `${outer}]`;
 }
 
-/** A list of which nothing is kept. */
+/** Encodes a list without caching. */
 export function unkeptList<T extends object>(list: Iterable<T>, view: (record: T) => unknown): Long {
   const texts = new Texts(view, { areKept: false });
   return (layout, depth) => listPieces(list, texts, layout, depth);
@@ -126,7 +134,7 @@ export function* mapPieces<T extends object>(
   yield before.startsWith('{') ? '{}' : `${outer}}`;
 }
 
-/** An object of which some fields are {@link Long}; at least one field is defined. */
+/** Encodes an object in which some fields are {@link ChunkedField}. At least one field must be defined. */
 export function* fieldPieces(fields: Readonly<Record<string, unknown>>, layout: WithLayout, depth: number): Pieces {
   const { inner, outer } = gaps(layout, depth);
   const colon = layout.pretty ? ': ' : ':';
@@ -161,5 +169,5 @@ export function* textPieces<T extends string>(
   yield before.startsWith('[') ? '[]' : `${outer}]`;
 }
 
-/** Records by a name, in the order of the names. */
+/** Records with their names, sorted by name. */
 export type NamedRecords<T> = Iterable<readonly [name: string, record: T]>;

@@ -1,7 +1,7 @@
 /**
- * Config entries as JSON. One table of fields per kind serves both ways: reading knows a field by its name or by the
- * same in snake_case, without regard to case, and converts freely between texts and numbers; writing leaves empty
- * fields out, but for those marked `always`.
+ * Decodes and encodes config entries as JSON, with one field table per kind. The decoder matches a field by its name or
+ * its snake_case form, ignores case, and converts between strings and numbers. The encoder omits empty fields unless
+ * they are marked `always`.
  */
 import { formatGoDuration, GoDurationError, parseGoDuration } from '../../codec/index.ts';
 import { multiErrorText } from '../../lib/index.ts';
@@ -27,11 +27,11 @@ type Type =
   | 'ints'
   | 'string-map'
   | 'any-map'
-  /** As it was given. */
+  /** Passed through unchanged. */
   | 'any'
   /** Written as `{}` when empty. */
   | { readonly struct: Fields }
-  /** Left out when it was not given. */
+  /** Omitted if it was not set. */
   | { readonly pointer: Fields }
   | { readonly list: Fields }
   | { readonly map: Fields };
@@ -102,7 +102,7 @@ export const routeFields: Fields = [
   }),
 ];
 
-/** What a request for a discovery chain may set aside. */
+/** The settings that a discovery chain request can override. */
 export const chainOverrideFields: Fields = [
   field('OverrideMeshGateway', { struct: meshGatewayFields }),
   field('OverrideProtocol'),
@@ -159,7 +159,7 @@ const serviceIntentionsFields: Fields = [
       field('Type'),
       field('Description'),
       field('LegacyMeta', 'string-map'),
-      // Known, because clients send back what they have read.
+      // These fields are accepted because clients send back what they have read.
       field('Precedence', 'any'),
       field('LegacyID', 'any'),
       field('LegacyCreateTime', 'any'),
@@ -169,7 +169,7 @@ const serviceIntentionsFields: Fields = [
   meta,
 ];
 
-/** A body that is no config entry; the message is the peer's, and `detail` says more where more is known. */
+/** An invalid config entry. The message matches Consul's, and `detail` may explain more. */
 export class ConfigEntryError extends Error {
   readonly detail: string;
 
@@ -188,7 +188,7 @@ export function decodeConfigEntry(body: unknown): ConfigEntryBody | ServiceInten
   if (Kind === undefined) throw new ConfigEntryError('Payload does not contain a kind/Kind key at the top level');
   if (typeof Kind !== 'string') throw new ConfigEntryError('Kind value in payload is not a string');
   if (Kind === serviceIntentionsKind && !hasSources(given)) {
-    // Newer versions refuse it, too; these are the words of version 1.8, which knows no such kind.
+    // Newer Consul versions reject this too. The message is that of Consul 1.8, which lacks this kind.
     throw new ConfigEntryError(`invalid config entry kind: ${Kind}`, `${Kind} need at least one of Sources`);
   }
   if (Kind === serviceIntentionsKind) return { Name: '', ...decodeFields(serviceIntentionsFields, given), Kind };
@@ -211,7 +211,7 @@ function decodeFields(fields: Fields, given: unknown): Readonly<Record<string, u
 }
 
 /**
- * A body of some of these fields, converted as freely as config entries are; unknown keys are read over.
+ * Decodes a body with the same loose conversions as config entries, and ignores unknown keys.
  * @throws ConfigEntryError
  */
 export function decodeLoosely(fields: Fields, body: unknown): Readonly<Record<string, unknown>> {
@@ -235,7 +235,7 @@ function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** Also these names are known: `ExternalSNI` as `external_sni`. */
+/** Converts a name to its accepted alias, for example `ExternalSNI` to `external_sni`. */
 function snakeCase(name: string): string {
   return name
     .replaceAll(/([a-z\d])([A-Z])/g, '$1_$2')
@@ -266,7 +266,7 @@ class Decoder {
     this.#refusesUnknown = options.unknown !== 'ignored';
   }
 
-  /** @throws ConfigEntryError with all that was wrong; unknown keys only count when nothing else is. */
+  /** @throws ConfigEntryError that lists all problems. Unknown keys are reported only if there is no other problem. */
   finish(): void {
     if (this.#problems.length > 0) {
       const lines = this.#problems.toSorted().map((problem) => `* ${problem}`);
@@ -350,7 +350,7 @@ class Decoder {
     }
   }
 
-  /** What stands for a number; NaN for a text that does not. */
+  /** Converts a value to a number. Returns NaN for a non-numeric string and undefined for other types. */
   #number(value: unknown): number | undefined {
     if (typeof value === 'number') return value;
     if (typeof value === 'boolean' || typeof value === 'bigint') return Number(value);
@@ -371,7 +371,7 @@ class Decoder {
     }
   }
 
-  /** One thing stands for a list of one. */
+  /** A single value is treated as a list of one element. */
   #list(value: unknown): readonly unknown[] {
     return Array.isArray(value) ? value : [value];
   }
@@ -399,7 +399,7 @@ class Decoder {
   }
 }
 
-/** A list of one stands for what is in it, an empty one for nothing, wherever no list is expected. */
+/** Unwraps a list of one element, and turns an empty list into null. Used where no list is expected. */
 function unwrapped(value: unknown): unknown {
   if (!Array.isArray(value) || value.length > 1) return value;
   return (value[0] as unknown) ?? null;
@@ -409,7 +409,7 @@ function isListType(type: Type): boolean {
   return type === 'strings' || type === 'ints' || (typeof type === 'object' && 'list' in type);
 }
 
-/** Go's kind of a value, where {@link kindOf} is its type. */
+/** Returns the Go kind of a value, whereas {@link kindOf} returns its Go type. */
 function goKindOf(value: unknown): string {
   return Array.isArray(value) ? 'slice' : isObject(value) ? 'map' : kindOf(value);
 }
@@ -420,7 +420,7 @@ function kindOf(value: unknown): string {
   return isObject(value) ? 'map[string]interface {}' : typeof value === 'boolean' ? 'bool' : typeof value;
 }
 
-/** A struct as the API shows it. */
+/** Formats a struct for a response. */
 export function fieldsView(fields: Fields, record: object): Readonly<Record<string, unknown>> {
   const view: Record<string, unknown> = {};
   for (const { name, type, always: even } of fields) {

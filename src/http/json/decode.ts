@@ -1,7 +1,7 @@
 /**
- * Request bodies as Go's decoder fills structs from them: names match without regard to case, `null` leaves a field
- * alone, unknown names are refused unless they say nothing: clients of newer versions write all fields they know, most
- * of them empty. A struct is a table of its fields.
+ * Decodes request bodies as Go's JSON decoder fills structs: names match case-insensitively and `null` leaves a field
+ * unchanged. Unknown fields are rejected unless they have a zero value, because newer clients send all of their fields,
+ * mostly empty. Each struct is described by a table of its fields.
  */
 import { GoDurationError, GoJsonError, parseGoDuration, parseGoJson } from '../../codec/index.ts';
 import { HttpError } from '../response.ts';
@@ -45,20 +45,20 @@ export const int: Decode<number> = (value, field) => {
   return value as number;
 };
 
-/** A number that is not negative and has no fraction, 64 bits. */
+/** Decodes an unsigned 64-bit integer. */
 export const uint64: Decode<bigint> = (value, field) => {
   const number = typeof value === 'bigint' || Number.isInteger(value) ? BigInt(value as bigint | number) : -1n;
   if (number < 0n || number >= 2n ** 64n) throw unfit(value, field, 'uint64');
   return number;
 };
 
-/** {@link uint64} of which what is beyond 2^53 counts as that: no number of ours comes near. */
+/** Like {@link uint64}, but clamped to 2^53 - 1, which no real value approaches. */
 export const uint: Decode<number> = (value, field) => {
   const number = uint64(value, field);
   return number > BigInt(Number.MAX_SAFE_INTEGER) ? Number.MAX_SAFE_INTEGER : Number(number);
 };
 
-/** A number that a numeric field cannot hold is named; anything else is a {@link mismatch}. */
+/** Returns an error that quotes a number that does not fit the field, or a {@link mismatch} for other types. */
 function unfit(value: unknown, field: string, type: string): DecodeError {
   if (typeof value !== 'number' && typeof value !== 'bigint') return mismatch(value, field, type);
   return new DecodeError(`json: cannot unmarshal number ${String(value)} into Go ${placeOf(field)} of type ${type}`);
@@ -68,17 +68,17 @@ function placeOf(field: string): string {
   return field === '' ? 'value' : `struct field ${field}`;
 }
 
-/** Any JSON value, as it was parsed. */
+/** Accepts any JSON object unchanged. */
 export const anyMap: Decode<Readonly<Record<string, unknown>>> = (value, field) => {
   if (typeof value !== 'object' || Array.isArray(value)) throw mismatch(value, field, 'map[string]interface {}');
   return value as Readonly<Record<string, unknown>>;
 };
 
-/** {@link anyMap} whose content nobody looks into: every number in it is a float64, as Go reads JSON without a type. */
+/** Like {@link anyMap}, for opaque content. Every number becomes a float64, as when Go decodes untyped JSON. */
 export const freeMap: Decode<Readonly<Record<string, unknown>>> = (value, field) =>
   withFloats(anyMap(value, field)) as Readonly<Record<string, unknown>>;
 
-/** A parsed JSON value with its long integers as floats. */
+/** Converts the BigInts in a parsed JSON value to floats. */
 export function withFloats(value: unknown): unknown {
   if (typeof value === 'bigint') return Number(value);
   if (typeof value !== 'object' || value === null) return value;
@@ -86,10 +86,10 @@ export function withFloats(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, withFloats(item)]));
 }
 
-/** What Go's durations cannot hold any more, ns. */
+/** The exclusive upper bound of a Go duration (ns). */
 const int64End = 2 ** 63;
 
-/** A duration as Go text or a number of nanoseconds; the result in nanoseconds. */
+/** Decodes a Go duration string or a number of nanoseconds to nanoseconds. */
 export const durationNs: Decode<number> = (value, field) => {
   if (typeof value === 'number' || typeof value === 'bigint') {
     const ns = Math.trunc(Number(value));
@@ -120,7 +120,7 @@ export function map<T>(element: Decode<T>, zero: T): Decode<Readonly<Record<stri
   return (value, field) => {
     const result: Record<string, T> = {};
     for (const [key, item] of Object.entries(anyMap(value, field))) {
-      // Defined, not assigned: a key may be `__proto__`.
+      // Assignment is unsafe, because the key may be `__proto__`.
       Object.defineProperty(result, key, {
         value: item === null ? zero : element(item, field),
         enumerable: true,
@@ -132,14 +132,16 @@ export function map<T>(element: Decode<T>, zero: T): Decode<Readonly<Record<stri
   };
 }
 
-/** JSON name → field of T it fills. Names are compared in lower case; an alias is just another name. */
+/**
+ * Maps each JSON name to the field of T that it fills. Names are compared in lower case, and an alias is another entry.
+ */
 export type Fields<T> = Readonly<
   Record<string, { [K in keyof T]-?: readonly [field: K, decode: Decode<Exclude<T[K], undefined>>] }[keyof T]>
 >;
 
 /**
- * A struct: the fields that were given, nothing else. Unknown names are refused when they say something, or always, or
- * ignored.
+ * Decodes only the fields that are present. By default, unknown fields are rejected unless they have a zero value. The
+ * `unknown` option rejects or ignores all of them.
  */
 export function struct<T extends object>(
   fields: Fields<T>,
@@ -163,7 +165,7 @@ export function struct<T extends object>(
   };
 }
 
-/** Whether a value is what a field has that nobody set. */
+/** Returns whether a value is a Go zero value, or contains only zero values. */
 export function saysNothing(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) {
     return value === null || value === '' || value === '0s' || value === false || value === 0 || value === 0n;
@@ -171,12 +173,12 @@ export function saysNothing(value: unknown): boolean {
   return Object.values(value).every(saysNothing);
 }
 
-/** Fields that are read over: accepted in a body, without effect. */
+/** Accepts a field and discards its value. */
 export const ignored: Decode<never> = () => undefined as never;
 
 /**
- * Decodes a whole body; `null` at the top is an empty struct.
- * @param prefix what the endpoint puts before the problem.
+ * Decodes a whole body. A top-level `null` is an empty struct.
+ * @param prefix the prefix of the endpoint's error messages.
  * @throws HttpError 400 `Request decode failed: …`
  */
 export function decodeBody<T extends object>(

@@ -68,13 +68,13 @@ const checkFields = {
   deregister_critical_service_after: ['deregisterCriticalServiceAfterMs', durationMs],
 } satisfies Partial<Fields<CheckDefinition>>;
 
-/** A check of its own is named by `ID`. */
+/** A standalone check is identified by `ID`. */
 export const checkDefinitionBody: Decode<Partial<CheckDefinition>> = struct<CheckDefinition>({
   ...checkFields,
   ID: ['id', string],
 });
 
-/** A check inside a service is named by `CheckID`. */
+/** A check inside a service is identified by `CheckID`. */
 const checkOfService = struct<CheckDefinition>({ ...checkFields, CheckID: ['id', string] });
 
 const address: Decode<ServiceAddress> = (value, field) => ({
@@ -109,7 +109,7 @@ const upstreamStruct = struct<Upstream>({
   Config: ['Config', freeMap],
   MeshGateway: ['MeshGateway', meshGateway],
 });
-/** `typeDefault`: the agent fills in `service`, the catalog stores what it gets. */
+/** The agent defaults `DestinationType` to `service`, whereas the catalog stores it as given. */
 const upstream =
   (typeDefault: string): Decode<Upstream> =>
   (value, field) => {
@@ -174,13 +174,16 @@ function proxy(upstreamTypeDefault: string): Decode<ConnectProxyConfig> {
 export const catalogProxy = proxy('');
 export { address as serviceAddress, weights as serviceWeights };
 
-/** A service as it stands in a body: one check may come as `Check`, several as `Checks`. */
+/** A service in a request body, which can have one `Check` and several `Checks`. */
 interface ServiceBody extends Omit<ServiceDefinition, 'connect'> {
   readonly check: CheckDefinition;
   readonly connect: { readonly native?: boolean; readonly sidecarService?: Omit<ServiceDefinition, 'name'> };
 }
 
-/** Nesting of sidecars in sidecars is refused later, by its own text; deeper than that is nobody's mistake. */
+/**
+ * A nested sidecar is rejected later with a specific message. Deeper nesting is not a plausible mistake and is rejected
+ * here.
+ */
 const sidecarDepthMax = 2;
 
 function service(depth: number): Decode<Partial<ServiceDefinition>> {
@@ -219,7 +222,7 @@ function service(depth: number): Decode<Partial<ServiceDefinition>> {
   });
   return (value, field) => {
     const { check, checks, ...rest } = decode(value, field);
-    // An entirely empty `Check` is a client's way to say none; inside `Checks` it is a mistake.
+    // Clients send an empty `Check` to mean none. An empty entry in `Checks` is an error.
     const all = [...(check === undefined || isEmptyCheck(check) ? [] : [check]), ...(checks ?? [])];
     return all.length === 0 ? rest : { ...rest, checks: all };
   };

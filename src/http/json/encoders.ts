@@ -1,14 +1,15 @@
 /**
- * Bodies of lists. Records are immutable, so the text of each, and of whole lists of them, is made once and kept beside
- * it: an unchanged answer costs one write.
+ * Encodes list bodies. Records are immutable, so the JSON of each record and each list is cached by identity, and an
+ * unchanged response costs only one write.
  */
 import { type Answer, type Body, type Header, jsonBody } from '../response.ts';
 import { type BodyPlan, joinPieces, joinPiecesFor } from './chunked-body.ts';
 import { gaps, listPieces, mapPieces, type NamedRecords, textPieces, Texts, unkeptList, withEnd } from './chunks.ts';
 
 /**
- * Bodies made of values that never change, kept for as long as those live; so they need no bound. Of records the text of
- * each is kept too: a list of which one has changed costs that one and the joining (but see `keptOfListMax`).
+ * Caches bodies in weak maps keyed by immutable values, so the cache needs no size limit. The JSON of each record is
+ * cached too, up to `cachedPerListMax`. If one record changes, only that record is encoded again before the list is
+ * joined.
  */
 abstract class BodyEncoder<T extends object> {
   readonly #compact = new WeakMap<T, Body | Promise<Body>>();
@@ -17,8 +18,8 @@ abstract class BodyEncoder<T extends object> {
   protected abstract encode(value: T, plan: BodyPlan): Body | Promise<Body>;
 
   /**
-   * `value` must never change afterwards.
-   * @returns a promise while a long one is being made; all who ask meanwhile get the same.
+   * Returns the body for `value`, which must never change afterwards.
+   * @returns a promise while a large body is being built. Concurrent callers share it.
    */
   body(value: T, plan: BodyPlan): Body | Promise<Body> {
     const bodies = plan.pretty ? this.#pretty : this.#compact;
@@ -36,7 +37,7 @@ abstract class BodyEncoder<T extends object> {
   }
 }
 
-/** Lists of one kind of record. */
+/** Encodes lists of one kind of record. */
 export class ListEncoder<T extends object> extends BodyEncoder<readonly T[]> {
   readonly #texts: Texts<T>;
 
@@ -50,7 +51,7 @@ export class ListEncoder<T extends object> extends BodyEncoder<readonly T[]> {
   }
 }
 
-/** Lists of texts. */
+/** Encodes lists of strings. */
 export class TextsEncoder<T extends string> extends BodyEncoder<readonly T[]> {
   readonly #textOf: (value: T) => string;
 
@@ -64,7 +65,7 @@ export class TextsEncoder<T extends string> extends BodyEncoder<readonly T[]> {
   }
 }
 
-/** One kind of record by its name, as an object. */
+/** Encodes records as an object keyed by name. */
 export class MapEncoder<T extends object> extends BodyEncoder<NamedRecords<T>> {
   readonly #texts: Texts<T>;
 
@@ -77,13 +78,13 @@ export class MapEncoder<T extends object> extends BodyEncoder<NamedRecords<T>> {
     return joinPieces(withEnd(mapPieces(records, this.#texts, plan, 0), plan), plan.clock);
   }
 
-  /** A body of those that `keep` takes, which is asked in the slices, too; not remembered. */
+  /** Encodes the records that `keep` accepts. Filtering is time-sliced too, and the body is not cached. */
   bodyOf(records: NamedRecords<T>, plan: BodyPlan, keep: (record: T) => boolean): Body | Promise<Body> {
     return joinPiecesFor(plan, withEnd(mapPieces(records, this.#texts, plan, 0, keep), plan));
   }
 }
 
-/** Answers with a list that is made for this answer or seldom asked for: in turns, and nothing of it is kept. */
+/** Responds with a list that is temporary or rarely requested. Encoding is time-sliced and nothing is cached. */
 export function jsonList<T extends object>(
   plan: BodyPlan,
   list: readonly T[],

@@ -1,4 +1,4 @@
-/** Bodies of records that have long lists in them: a node with its services, the agent with its definitions. */
+/** Encodes records that contain long lists, such as a node with its services or the agent with its definitions. */
 import { numberOfName } from '../../lib/index.ts';
 import type { HealthCheck, Node, NodeInfo, NodeService } from '../../model/index.ts';
 import type { AgentSelf } from '../agent-api.ts';
@@ -19,7 +19,7 @@ import {
 import { ListEncoder } from './encoders.ts';
 import { checkView, memberView, nodeInfoView, nodeView, serviceView } from './record-view.ts';
 
-/** An object of which some fields are {@link Long}, for the one who asks alone. */
+/** Builds an unshared body from an object in which some fields are {@link ChunkedField}. */
 export function fieldsBody(fields: Readonly<Record<string, unknown>>, plan: BodyPlan): Body | Promise<Body> {
   return joinPiecesFor(plan, withEnd(fieldPieces(fields, plan, 0), plan));
 }
@@ -28,7 +28,7 @@ const lines = new Texts<object>((line) => line, {
   numberOf: ({ Name, Node = '' }: { readonly Name?: string; readonly Node?: string }) => numberOfName(Name ?? Node),
 });
 
-/** An object of long lists, whose lines are shown as they are. */
+/** Builds a body from an object of long lists, whose rows are encoded unchanged. */
 export function listsBody(lists: Readonly<Record<string, readonly object[]>>, plan: BodyPlan): Body | Promise<Body> {
   const fields = Object.entries(lists).map(([name, list]): [string, Long] => [
     name,
@@ -37,7 +37,7 @@ export function listsBody(lists: Readonly<Record<string, readonly object[]>>, pl
   return joinPieces(withEnd(fieldPieces(Object.fromEntries(fields), plan, 0), plan), plan.clock);
 }
 
-/** The agent about itself: thousands of definitions may stand in its configuration. */
+/** Builds the body of `/v1/agent/self`. The configuration can contain thousands of definitions. */
 export function agentSelfBody(self: AgentSelf, plan: BodyPlan): Body | Promise<Body> {
   const inPieces = ([name, value]: [string, unknown]): [string, unknown] => {
     if (name !== 'Services' && name !== 'Checks') return [name, value];
@@ -48,7 +48,7 @@ export function agentSelfBody(self: AgentSelf, plan: BodyPlan): Body | Promise<B
   return fieldsBody({ ...self, DebugConfig, Member: memberView(self.Member) }, plan);
 }
 
-/** A line with more names is encoded one by one. */
+/** A row with more node names than this is encoded one name at a time. */
 const namesOfShortLine = 1000;
 
 interface LineWithNames {
@@ -56,7 +56,7 @@ interface LineWithNames {
   readonly Nodes: readonly string[] | null;
 }
 
-/** Lines about services, with the names of all nodes that have them. */
+/** Encodes service rows, each with the names of all nodes that run the service. */
 export class ServiceLineEncoder extends ListEncoder<LineWithNames> {
   constructor() {
     super((line) => line, {
@@ -72,14 +72,14 @@ export class ServiceLineEncoder extends ListEncoder<LineWithNames> {
 }
 
 const services = new Texts(serviceView);
-/** In a dump of nodes null and [] stay what they are, as nowhere else. */
+/** Unlike other views, a node dump preserves the difference between null and []. */
 const dumpedServices = new Texts<NodeService>((service) => ({ ...serviceView(service), Tags: service.Tags }));
 const dumpedChecks = new Texts<HealthCheck>((check) => ({ ...checkView(check), ServiceTags: check.ServiceTags }));
 
-/** A node with more services and checks is encoded piece by piece, its parts being remembered, not the whole. */
+/** A node with more services and checks than this is encoded in chunks, and its records are cached individually. */
 const recordsOfShortNode = 50;
 
-/** Nodes with everything on them. */
+/** Encodes nodes with their services and checks. */
 export class NodeDumpEncoder extends ListEncoder<NodeInfo> {
   constructor() {
     super(nodeInfoView, {
@@ -95,18 +95,18 @@ function longNodeInfo(node: NodeInfo): Readonly<Record<string, unknown>> {
   return { ...nodeInfoView({ ...node, Services: [], Checks: [] }), Services, Checks };
 }
 
-/** One node with everything on it. */
+/** Encodes one node with its services and checks. */
 export function nodeInfoBody(node: NodeInfo, plan: BodyPlan): Body | Promise<Body> {
   return fieldsBody(longNodeInfo(node), plan);
 }
 
-/** A node and its services, by ID and in the order of those. */
+/** Encodes a node and its services, keyed and sorted by ID. */
 export function nodeServicesBody(node: Node, byId: NamedRecords<NodeService>, plan: BodyPlan): Body | Promise<Body> {
   const Services: Long = (inner, depth) => mapPieces(byId, services, inner, depth);
   return fieldsBody({ Node: nodeView(node), Services }, plan);
 }
 
-/** A node and the list of its services. */
+/** Encodes a node and the list of its services. */
 export function nodeServiceListBody(
   node: Node | null,
   list: readonly NodeService[] | null,

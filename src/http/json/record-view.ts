@@ -1,6 +1,6 @@
 /**
- * Records as the API shows them: which fields are left out when empty, where null becomes [], and in which order they
- * stand.
+ * Formats records for responses. The views define the field order, which empty fields are omitted, and where null
+ * becomes [].
  */
 import { formatGoDuration } from '../../codec/index.ts';
 import { byteStringToUtf8, redactUrl, redactUrlPasswords } from '../../lib/index.ts';
@@ -22,7 +22,7 @@ import {
   shownEmptyCheckDefinition,
 } from '../../model/index.ts';
 
-/** Turns a record into the object whose fields are written, in order; undefined fields are left out. */
+/** Converts a record to the object that is encoded. Undefined fields are omitted. */
 type View<T> = (record: T) => Readonly<Record<string, unknown>>;
 
 const weightsDefault: Weights = { Passing: 1, Warning: 1 };
@@ -35,7 +35,7 @@ function nonEmptyMap<T extends object>(value: T | null | undefined): T | undefin
   return value == null || Object.keys(value).length === 0 ? undefined : value;
 }
 
-/** Maps are written with their keys in order. */
+/** The JSON encoder sorts the keys of a Map. */
 function sorted<T>(value: Readonly<Record<string, T>> | null): ReadonlyMap<string, T> | null {
   return value === null ? null : new Map(Object.entries(value));
 }
@@ -72,7 +72,10 @@ export const serviceView: View<NodeService> = (service) => ({
   ModifyIndex: service.ModifyIndex,
 });
 
-/** `agent/services` and `agent/service/:id`: no indexes, proxies and native ones only say so where they are. */
+/**
+ * The view for `agent/services` and `agent/service/:id`. It has no indexes, and includes `Proxy` and `Connect` only
+ * where they apply.
+ */
 export function agentServiceView(service: NodeService, contentHash?: string): Readonly<Record<string, unknown>> {
   return {
     Kind: nonEmpty(service.Kind),
@@ -93,7 +96,7 @@ export function agentServiceView(service: NodeService, contentHash?: string): Re
   };
 }
 
-/** Other kinds are taken as they are, and are nothing to the agent. */
+/** The agent accepts other kinds but gives them no meaning. */
 const kindsWithProxy: readonly string[] = ['connect-proxy', 'mesh-gateway', 'terminating-gateway', 'ingress-gateway'];
 
 function proxyView(proxy: ConnectProxyConfig, { terse } = { terse: false }): unknown {
@@ -218,7 +221,9 @@ function definitionView(definition: HealthCheckDefinition): unknown {
   };
 }
 
-/** A check in `agent/health/service`: the client library's form, with a definition that always has these fields. */
+/**
+ * The view for `agent/health/service`. It follows the Go client library's struct, whose definition has fixed fields.
+ */
 export const agentHealthCheckView: View<HealthCheck> = (check) => ({
   Node: check.Node,
   CheckID: check.CheckID,
@@ -247,7 +252,7 @@ export const nodeInfoView: View<NodeInfo> = (node) => ({
   Address: node.Address,
   TaggedAddresses: sorted(node.TaggedAddresses),
   Meta: sorted(node.Meta),
-  // Here null and [] stay what they are, as nowhere else.
+  // Unlike other views, this one preserves the difference between null and [].
   Services: node.Services.map((service) => ({ ...serviceView(service), Tags: service.Tags })),
   Checks: node.Checks.map((check) => ({ ...checkView(check), ServiceTags: check.ServiceTags })),
 });

@@ -1,4 +1,4 @@
-/** The body of `/v1/txn`: a list of operations, in the client library's form. */
+/** Decodes the body of `/v1/txn`, a list of operations in the Go client library's format. */
 import { decodeGoBase64 } from '../../codec/index.ts';
 import { byteStringFromUtf8 } from '../../lib/index.ts';
 import {
@@ -32,7 +32,7 @@ import { serviceLocality, serviceWeights } from './definition-body.ts';
 
 const stringMap = map(string, '');
 
-/** Indexes stay below 2^53; a larger one equals none of them. */
+/** Real indexes are below 2^53, so a clamped value matches none of them. */
 const index = uint;
 
 const base64: Decode<Uint8Array> = (value, field) => {
@@ -76,7 +76,7 @@ const kv: Decode<TxnKVOp> = (value, field) => {
   };
 };
 
-/** Fields of the library's records that servers do not take from here end in CreateIndex, and that is dropped. */
+/** Fields of the client library's records that transactions ignore are mapped to CreateIndex, which is then dropped. */
 const unused = ['CreateIndex', ignored] as const;
 
 const nodeStruct = struct<Node>({
@@ -190,7 +190,7 @@ const serviceOpStruct = struct<TxnServiceOp>({
 });
 const checkOpStruct = struct<TxnCheckOp>({ Verb: ['Verb', string], Check: ['Check', check] });
 
-/** An operation of an unknown kind is refused even when it is empty. */
+/** An operation of an unknown kind is rejected even if it is empty. */
 const opStruct = struct<TxnOp>(
   {
     KV: ['KV', kv],
@@ -204,7 +204,7 @@ const opStruct = struct<TxnOp>(
   { unknown: 'refused' },
 );
 
-/** Of several operations in one the first kind counts, in this order. */
+/** If an object contains several operations, the first in this order applies. */
 const op: Decode<TxnOp> = (value, field) => {
   const { KV, Node, Service, Check } = opStruct(value, field);
   if (KV) return { KV };
@@ -215,5 +215,5 @@ const op: Decode<TxnOp> = (value, field) => {
 
 const opList = list(op, {});
 
-/** The whole body, as the only field of a struct. */
+/** Wraps the top-level list in a struct. */
 export const txnBody: Decode<{ readonly Ops: readonly TxnOp[] }> = (value, field) => ({ Ops: opList(value, field) });

@@ -21,7 +21,7 @@ export interface BodyLimit {
   readonly bytesMax: number;
   /** Whether {@link jsonElementsMax} applies. */
   readonly isJson: boolean;
-  /** Follows the error message. */
+  /** Text that is appended to the error message. */
   readonly advice: string;
 }
 

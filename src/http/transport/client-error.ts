@@ -1,4 +1,4 @@
-/** Answers what the parser refuses. */
+/** Responds to requests that the HTTP parser rejects. */
 import type { Duplex } from 'node:stream';
 import type { Clock } from '../../interfaces/index.ts';
 import type { ByteString } from '../../lib/index.ts';
@@ -8,16 +8,16 @@ import { percentDecode } from '../query-string.ts';
 import { empty, type Header } from '../response.ts';
 import type { Unreadable } from './listeners.ts';
 
-/** How long a refused connection may take to read why. */
+/** How long the connection stays open so that the client can read the error. */
 const lingerMs = 500;
 
-/** What is said of a request that cannot be read, by Node's name of the reason. */
+/** Status lines by Node.js error code. */
 const unreadableStatus: Readonly<Record<string, string>> = {
   HPE_HEADER_OVERFLOW: '431 Request Header Fields Too Large',
   ERR_HTTP_REQUEST_TIMEOUT: '408 Request Timeout',
 };
 
-/** The parser refuses methods it does not know; Consul's own refusal of them tells more ("Unknown verbs too"). */
+/** The parser rejects unknown methods. They get the 405 or 404 that Consul returns instead of a generic 400. */
 export function refuseUnreadable(
   error: Unreadable,
   socket: Duplex,
@@ -34,7 +34,7 @@ export function refuseUnreadable(
     const status = unreadableStatus[error.code ?? ''] ?? '400 Bad Request';
     const head = `HTTP/1.1 ${status}\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n`;
     socket.end(head + status);
-    // Closing at once would reset the connection while the answer is on its way.
+    // Closing immediately would reset the connection while the response is in transit.
     parts.clock.after(lingerMs, () => socket.destroy());
     return;
   }

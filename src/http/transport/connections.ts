@@ -1,16 +1,18 @@
-/** Who is connected, how many connections a client has, and who is to hear that one has gone. */
+/** Enforces the connection limit per client and notifies subscribers when a client disconnects. */
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock, Logger } from '../../interfaces/index.ts';
 import { hostPort } from '../../lib/index.ts';
 
-/** Longer than clients keep an unused connection, so that it is they who close it. */
+/** Longer than the idle timeout of clients, so that the client closes the connection first. */
 export const keepAliveTimeoutMs = 600_000;
-/** Connections over the limit that are told so at a time; more are closed without a word. */
+/**
+ * The maximum number of over-limit connections that stay open to receive a 429. Further ones are closed immediately.
+ */
 const refusedMax = 64;
-/** How long such a connection has to ask for something, which is when it can be told (ms). */
+/** How long an over-limit connection has to send the request that gets the 429 (ms). */
 const refusedMs = 2_000;
-/** How often the log says that one client has too many connections (ms). */
+/** The minimum interval between log warnings about the same client (ms). */
 const warningIntervalMs = 60_000;
 
 interface Client {
@@ -20,19 +22,19 @@ interface Client {
 }
 
 /**
- * Calls back once, when the client has closed its half of the connection (few do so unless they leave) or the server
- * stops; at once when that is past.
- * @returns cancels.
+ * Calls `callback` once when the client closes or half-closes its connection (few clients half-close unless they are
+ * disconnecting), or when the server stops. If that has already happened, it calls `callback` immediately.
+ * @returns a function that unsubscribes.
  */
 export type OnGone = (socket: Socket, callback: () => void) => () => void;
 
 export class Connections {
   readonly #clock: Clock;
   readonly #logger: Logger;
-  /** Most connections from one address; 0 = no limit. A reload changes it for new ones. */
+  /** The maximum number of connections per address, or 0 for no limit. After a reload it applies to new connections. */
   readonly #perClientMax: () => number;
   readonly #clients = new Map<string, Client>();
-  /** By {@link endOf}: a connection with TLS is another object than that below it. */
+  /** Keyed by {@link remoteEndpointOf}, because a TLS socket is a different object from its TCP socket. */
   readonly #refused = new Set<string>();
   readonly #onGoneBySocket = new Map<Socket, Set<() => void>>();
   #ended = false;
@@ -43,7 +45,7 @@ export class Connections {
     this.#logger = parts.logger;
   }
 
-  /** Counts a connection. Those over the limit of a client are refused, or closed at once where many are. */
+  /** Counts a connection. An over-limit connection is marked for a 429, or closed if too many are marked already. */
   take(socket: Socket): void {
     const address = addressOf(socket);
     if (address === '') return;
@@ -76,12 +78,12 @@ export class Connections {
     });
   }
 
-  /** Whether a connection is over the limit of its client, and open only to be told so. */
+  /** Returns whether a connection exceeds its client's limit and is open only to receive the 429. */
   isRefused(socket: Socket): boolean {
     return this.#refused.size > 0 && this.#refused.has(endOf(socket));
   }
 
-  /** One listener per connection, however many requests wait on it. */
+  /** Uses one set of socket listeners per connection, regardless of the number of waiting requests. */
   readonly onGone: OnGone = (socket, callback) => {
     if (this.#ended || socket.destroyed || socket.readableEnded) {
       callback();
@@ -98,12 +100,12 @@ export class Connections {
     return () => callbacks.delete(callback);
   };
 
-  /** Whether the server stops: answers reach nobody any more. */
+  /** Whether the server is stopping. */
   get ended(): boolean {
     return this.#ended;
   }
 
-  /** Tells all who wait on a connection, and from now on at once, as if it had gone: the server stops. */
+  /** Treats all current and future connections as disconnected when the server stops. */
   end(): void {
     this.#ended = true;
     for (const socket of this.#onGoneBySocket.keys()) this.#tellGone(socket);
@@ -116,19 +118,21 @@ export class Connections {
   }
 }
 
-/** Address of the other end, "" when it has none or is gone; IPv4 as such on a socket for both. */
+/**
+ * Returns the client's address, or "" if the socket has none or is closed. IPv4-mapped addresses are returned as IPv4.
+ */
 export function addressOf({ remoteAddress = '' }: Socket): string {
   return remoteAddress.replace(/^::ffff:(?=\d+\.)/i, '');
 }
 
-/** Address and port of the other end, as the log names it; "" when it has none or is gone. */
+/** Returns the client's address and port for the log, or "" if the socket has none or is closed. */
 export function endOf(socket: Socket): string {
   return socket.remoteAddress === undefined ? '' : hostPort(addressOf(socket), socket.remotePort ?? 0);
 }
 
 /**
- * Closes the connection in the place of an answer. While the one before is still on its way to a slow client the response
- * has no connection yet, and Node.js would forget what was asked of it.
+ * Closes the connection instead of responding. A pipelined response has no socket while the previous one is still being
+ * sent, and Node.js would then ignore `destroy`.
  */
 export function hangUp(response: ServerResponse): void {
   if (response.socket === null) response.once('socket', (socket: Socket) => socket.destroy());

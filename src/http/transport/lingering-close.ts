@@ -1,16 +1,16 @@
 /**
- * The last answer of a connection whose client may still be sending. Closing at once would reset the connection, and the
- * reset overtakes the answer: the client would see a broken pipe in the place of a reason.
+ * Sends the final response to a client that may still be sending. Closing immediately would reset the connection before
+ * the client reads the response, so it would see a broken pipe instead of the error.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock } from '../../interfaces/index.ts';
 import type { OnGone } from './connections.ts';
 
-/** How long a client may go on sending what nobody reads (ms): 30 MB take 24 s at 10 Mbit/s. */
+/** How long the unread request body is drained (ms). 30 MB take 24 s at 10 Mbit/s. */
 const sendingMs = 60_000;
 
-/** Writes the whole answer now, and closes the connection when the client has sent all it wanted to. */
+/** Writes the whole response now and closes the connection once the client has finished sending. */
 export function answerLast(
   { incoming, response, socket }: { incoming: IncomingMessage; response: ServerResponse; socket: Socket },
   bytes: Uint8Array | null,

@@ -1,4 +1,4 @@
-/** Opens and closes the addresses that the HTTP API is served at: TCP, unix sockets, and either with TLS before it. */
+/** Opens and closes the listeners of the HTTP API: TCP or Unix sockets, each with optional TLS. */
 import { chmod, unlink } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type RequestListener, type Server, type ServerResponse } from 'node:http';
 import { isIP } from 'node:net';
@@ -15,27 +15,27 @@ import { TlsDoor, type TlsOptions } from './tls-acceptor.ts';
 /** Where to listen. */
 export type HttpListener = (
   | { readonly kind: 'tcp'; readonly host: string; readonly port: number }
-  /** `mode` as in chmod, 0 = what the umask gives. */
+  /** `mode` is as in chmod. With 0, the umask applies. */
   | { readonly kind: 'unix'; readonly path: string; readonly mode: number }
 ) & {
-  /** HTTPS, by `tls` of the options. */
+  /** Whether to serve HTTPS with the `tls` options. */
   readonly tls?: boolean;
 };
 
-/** What Node.js says of bytes that are no request. */
+/** The error that Node.js emits for a malformed request. */
 export type Unreadable = Error & { readonly code?: string; readonly rawPacket?: unknown };
 
-/** Longest request line and headers together; Go's default. */
+/** The maximum size of the request line and headers, which is Go's default. */
 const headerBytesMax = 1024 * 1024;
-/** Longest wait for the headers of a request that has begun. */
+/** The timeout for receiving the headers of a request. */
 const headersTimeoutMs = 60_000;
-/** Longest wait for a whole request; how long its answer takes is another matter. */
+/** The timeout for receiving a whole request. It does not limit the response time. */
 const requestTimeoutMs = 300_000;
-/** How often both are looked at. */
+/** The interval at which both timeouts are checked. */
 const timeoutCheckMs = 5_000;
-/** Silence after which the system asks whether the other end is still there. */
+/** The idle time before TCP keep-alive probes start. */
 const tcpKeepAliveMs = 15_000;
-/** How long a stop waits for answers that are being written. */
+/** The grace period for responses that are being written when the server stops. */
 const stopGraceMs = 2_000;
 
 export class Listeners {
@@ -60,7 +60,7 @@ export class Listeners {
     this.#parts = parts;
   }
 
-  /** For fastify: the server of the first listener. It knows itself what to do with the unreadable there. */
+  /** Creates the first listener's server for fastify, which installs its own `clientError` handler on it. */
   readonly createFirst = (onRequest: RequestListener): Server => {
     const pipelining = new Pipelining((incoming, response) => {
       if (incoming.httpVersion === '1.1' && incoming.headers.host === undefined)
@@ -78,7 +78,11 @@ export class Listeners {
     return (this.#first = this.#create());
   };
 
-  /** @returns the address, with the port chosen for port 0. @throws Error of the system, naming the address. */
+  /**
+   * Opens a listener.
+   * @returns the address, with the assigned port in place of port 0.
+   * @throws Error from the operating system, which names the address.
+   */
   async open(listener: HttpListener): Promise<string> {
     const { connections } = this.#parts;
     const server = this.#first ?? this.#create().on('clientError', this.refuse);
@@ -105,22 +109,22 @@ export class Listeners {
     return isIP(listener.host) === 6 ? `[${listener.host}]:${port}` : `${listener.host}:${port}`;
   }
 
-  /** Bytes that are no request have come: what is said of them follows the answers to what came before. */
+  /** Handles a parse error. The error response follows the responses to all earlier requests. */
   readonly refuse = (error: Unreadable, socket: Duplex): void => {
-    // All that comes behind them is unreadable, too; and nothing is said behind an answer that is to be the last.
+    // Report only the first error of a connection, and none after a response that closes it.
     if (this.#unreadable.has(socket) || error.code === 'HPE_CLOSED_CONNECTION') return;
     this.#unreadable.add(socket);
     this.#pipelining?.whenAnswered(socket, () => this.#parts.onUnreadable(error, socket));
   };
 
-  /** Serves a connection that comes over none of the addresses. */
+  /** Serves a connection that did not arrive through a listener. */
   accept(connection: Duplex): void {
     const server = this.#first ?? this.#servers[0];
     invariant(server !== null && server !== undefined, 'there is a server before there are connections');
     server.emit('connection', connection);
   }
 
-  /** Takes no more connections, gives answers that are being written a moment, and closes everything. */
+  /** Stops accepting connections, and closes the open ones after a grace period. */
   async close(): Promise<void> {
     const servers = this.#servers.splice(0);
     const closed = Promise.all(
@@ -140,7 +144,10 @@ export class Listeners {
     grace.cancel();
   }
 
-  /** Takes other certificates and demands into force. @throws Error for those that cannot be used. */
+  /**
+   * Applies new certificates and TLS settings.
+   * @throws Error if they are invalid.
+   */
   reload(options: TlsOptions): void {
     for (const door of this.#tlsDoors) door.reload(options);
   }
@@ -154,28 +161,28 @@ export class Listeners {
         connectionsCheckingInterval: timeoutCheckMs,
         keepAliveTimeout: keepAliveTimeoutMs,
         keepAlive: true,
-        // Node.js would refuse them before the answers to what came before them.
+        // Node.js would reject such a request before it has sent the responses to earlier ones.
         requireHostHeader: false,
         keepAliveInitialDelay: tcpKeepAliveMs,
       },
       this.#onRequest,
     );
-    // Of all that Node.js sees nothing under way on.
+    // Node.js considers a connection idle even while it waits for a coalesced response.
     server.on('timeout', (socket) => {
       if (!this.#parts.shortCut.isWaiting(socket)) socket.destroy();
     });
     server.on('connection', (socket) => {
       socket.once('end', () => {
-        // The parser says so, too, but not while it waits for a slow client to take an answer.
+        // The parser reports this too, but not while it is paused for a slow reader.
         if (this.#pipelining?.isWithinRequest(socket)) this.refuse(new Error('the request is cut off'), socket);
       });
     });
-    // A client that closes its half behind its last request still gets its answers.
+    // A client that half-closes after its last request still receives its responses.
     Object.assign(server, { httpAllowHalfOpen: true });
     return server;
   }
 
-  /** What the server would read from a connection it reads from what TLS makes of it. */
+  /** Inserts TLS, so that the HTTP server receives the decrypted connections. */
   #putTlsBefore(server: Server): void {
     const { connections, clock, logger } = this.#parts;
     const options = this.#parts.tls();

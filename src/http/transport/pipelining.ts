@@ -1,8 +1,7 @@
 /**
- * The requests of one connection, one after the other. A client may send many without waiting for answers, and Node
- * would start them all at once; blocking queries would pile up without bound. The peer serves them in turn, and so here
- * the next one starts when the answer before it is complete. Holding up the connection instead would be neater, but
- * Node reads on after every request whatever one tells it; so there is a limit to how many may wait.
+ * Handles the pipelined requests of a connection one at a time, as Consul does. Node.js would start all of them at
+ * once, so blocking queries could accumulate without limit. Pausing the socket does not work, because Node.js resumes
+ * it after every request. The queue therefore has a size limit.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -11,14 +10,14 @@ import type { Duplex } from 'node:stream';
 type Serve = (incoming: IncomingMessage, response: ServerResponse) => void;
 type Waiting = (readonly [IncomingMessage, ServerResponse])[];
 
-/** Requests that wait on one connection; a client that sends more has it closed. */
+/** The maximum number of queued requests per connection. The connection is closed if the client sends more. */
 export const pipelinedMax = 128;
 
 export class Pipelining {
   readonly #serve: Serve;
-  /** The response begun last on each connection. */
+  /** The most recently started response of each connection. */
   readonly #last = new WeakMap<Duplex, ServerResponse>();
-  /** The latest one that its client had not taken when the next was begun. */
+  /** The latest response that was still unsent when the next one started. */
   readonly #unsent = new WeakMap<Duplex, ServerResponse>();
   readonly #waiting = new WeakMap<Duplex, Waiting>();
 
@@ -35,7 +34,8 @@ export class Pipelining {
       return;
     }
     const last = this.#last.get(socket);
-    // Behind an answer that closes the connection nobody is served: the client would not hear what became of it.
+    // Requests after a response that closes the connection are not run, because the client would never get their
+    // result.
     if (last?.shouldKeepAlive === false) return;
     if (last === undefined || last.writableEnded || last.destroyed) this.#start(socket, incoming, response);
     else {
@@ -45,8 +45,8 @@ export class Pipelining {
   }
 
   /**
-   * Calls back when every whole request that came before is answered; one that is not whole never begins. Never when the
-   * last of these answers closes the connection.
+   * Calls `callback` once all earlier complete requests have their responses. Incomplete requests are not awaited. It
+   * is never called if the last of those responses closes the connection.
    */
   whenAnswered(socket: Duplex, callback: () => void): void {
     const waiting = this.#waiting.get(socket)?.map(([, response]) => response) ?? [];
@@ -55,13 +55,13 @@ export class Pipelining {
     const goOn = (): void => {
       if (last === undefined || last.shouldKeepAlive) callback();
     };
-    // One that is ended may still wait for the client to take those before it.
+    // An ended response may still be queued behind earlier ones.
     if (last === undefined || last.writableFinished || last.destroyed) goOn();
-    // Before Node.js sees it, which closes a connection whose client has nothing more to say.
+    // Run before Node's own listener, which closes a half-closed connection.
     else last.prependOnceListener('finish', goOn);
   }
 
-  /** Whether the request that came last is not whole. */
+  /** Returns whether the latest request is incomplete. */
   isWithinRequest(socket: Duplex): boolean {
     const last = this.#waiting.get(socket)?.at(-1)?.[1] ?? this.#last.get(socket);
     return last !== undefined && !last.destroyed && !last.req.complete;

@@ -1,7 +1,6 @@
 /**
- * TLS before the HTTP server. A connection is looked at before its handshake, because people send plain HTTP here and
- * should be told; what has shaken hands goes on as an ordinary connection. New certificates and demands hold for the
- * next connection, those that are open keep theirs.
+ * Terminates TLS in front of the HTTP server. It inspects the first bytes of a connection, so that a client that sends
+ * plain HTTP gets an explanation. New certificates and settings apply only to new connections.
  */
 import type { Socket } from 'node:net';
 import { createServer, type SecureVersion, type Server, type TLSSocket } from 'node:tls';
@@ -9,27 +8,27 @@ import type { Clock, Logger } from '../../interfaces/index.ts';
 import { nodeTlsVersions, opensslCipherSuite } from '../../lib/index.ts';
 
 export interface TlsOptions {
-  /** PEM, with the intermediate ones; "" = none, and every handshake fails. */
+  /** The certificate chain (PEM). With "", every handshake fails. */
   readonly cert: string;
   readonly key: string;
-  /** Who may sign clients' certificates (PEM). */
+  /** The CAs that may sign client certificates (PEM). */
   readonly ca: readonly string[];
   /** `tls10` … `tls13`. */
   readonly minVersion: string;
-  /** Registered names, for versions before 1.3; empty = the usual ones. */
+  /** IANA names of cipher suites for versions before TLS 1.3. An empty list selects the defaults. */
   readonly cipherSuites: readonly string[];
-  /** Choose suites by the order here, not the client's. */
+  /** Whether the server's order of cipher suites takes precedence over the client's. */
   readonly preferServerCipherSuites: boolean;
-  /** Demand a certificate of every client. */
+  /** Whether every client must present a certificate. */
   readonly verifyIncoming: boolean;
-  /** Longest wait for the first byte, and again for the end of the handshake. */
+  /** The timeout for the first byte, and separately for the handshake. */
   readonly handshakeTimeoutMs: number;
 }
 
 const versions: Readonly<Record<string, SecureVersion>> = nodeTlsVersions;
-/** Not configurable, as in the peer. */
+/** These are not configurable, as in Consul. */
 const suitesOfTls13 = ['TLS_AES_128_GCM_SHA256', 'TLS_AES_256_GCM_SHA384', 'TLS_CHACHA20_POLY1305_SHA256'];
-/** Old versions sign with SHA-1, which OpenSSL takes only at this level. */
+/** These versions sign with SHA-1, which OpenSSL allows only at security level 0. */
 const oldVersions: readonly string[] = ['tls10', 'tls11'];
 
 /** First byte of every handshake. */
@@ -42,7 +41,7 @@ export class TlsDoor {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #onSecure: (socket: TLSSocket) => void;
-  /** Every connection, secured or not yet. */
+  /** All connections, including those that are still in the handshake. */
   readonly #open = new Set<Socket>();
   #options: TlsOptions;
   #server: Server;
@@ -61,7 +60,10 @@ export class TlsDoor {
     this.#server = this.#createServer(parts.options);
   }
 
-  /** Takes other certificates and demands into force. @throws Error as the constructor, and nothing has changed. */
+  /**
+   * Applies new certificates and settings.
+   * @throws Error if they are invalid, in which case the old ones remain.
+   */
   reload(options: TlsOptions): void {
     this.#server = this.#createServer(options);
     this.#options = options;
@@ -84,7 +86,7 @@ export class TlsDoor {
         raw.end(plainHttpAnswer);
       } else {
         raw.unshift(first);
-        // HTTP servers leave this half open and look after it themselves; TLS would wait for ever on half a handshake.
+        // HTTP servers allow half-open sockets, but TLS would then wait forever for the rest of a handshake.
         raw.allowHalfOpen = false;
         server.emit('connection', raw);
       }
