@@ -1,4 +1,4 @@
-/** A client that keeps its connection, and shows answers as they came. */
+/** A keep-alive client that returns raw responses. */
 import { connect, type Socket } from 'node:net';
 import type { Harness } from './harness.ts';
 
@@ -24,7 +24,7 @@ export class Client {
     });
   }
 
-  /** What has come and was not taken yet. */
+  /** The received text that has not been consumed yet. */
   get received(): string {
     return this.#received;
   }
@@ -33,14 +33,14 @@ export class Client {
     this.socket.write(text);
   }
 
-  /** The next whole answer. */
+  /** Returns the next complete response. */
   async answer(): Promise<string> {
     const end = (): number => {
       const head = this.#received.indexOf('\r\n\r\n');
       return head < 0 ? Infinity : head + 4 + Number(/^Content-Length: (\d+)/m.exec(this.#received)?.[1]);
     };
     while (this.#received.length < end()) {
-      if (this.isClosed) throw new Error(`closed without a whole answer: ${JSON.stringify(this.#received)}`);
+      if (this.isClosed) throw new Error(`closed without a complete response: ${JSON.stringify(this.#received)}`);
       await new Promise<void>((resolve) => (this.#wake = resolve));
     }
     const length = end();
@@ -54,7 +54,7 @@ export class Client {
     return await this.answer();
   }
 
-  /** Asks once: then the server knows where messages end, and answers questions by their bytes. */
+  /** Sends one request, so that the fast path attaches to this connection. */
   async warmUp(path = '/v1/kv/warm'): Promise<void> {
     await this.ask(path);
   }

@@ -1,5 +1,5 @@
-// An HTTP server before a caller and an agent made of what a test gives, with or without sockets; a client that shows
-// headers as they are spelled.
+// Starts an HTTP server with a fake RPC caller and a fake agent, with or without sockets. Its client preserves the case
+// of header names.
 import { request } from 'node:http';
 import { createConnection } from 'node:net';
 import { gunzipSync } from 'node:zlib';
@@ -22,7 +22,7 @@ import { uncached } from '../../helpers/uncached.ts';
 
 export interface Reply {
   readonly status: number;
-  /** As spelled on the wire. */
+  /** The names keep their case from the wire. */
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
   readonly bytes: Buffer;
@@ -43,14 +43,14 @@ export interface Harness {
   readonly calls: Call[];
   readonly services: Map<string, NodeService>;
   readonly checks: Map<string, HealthCheck>;
-  /** What was asked of the agent: name of the method and arguments. */
+  /** The calls to the fake agent, each as the method name and its arguments. */
   readonly asked: unknown[][];
   /** What the server has logged. */
   readonly lines: readonly string[];
-  /** Names of the samples taken. */
+  /** The names of the recorded metric samples. */
   readonly samples: readonly string[];
   readonly counts: Readonly<Record<string, number>>;
-  /** Tells the server that local services or checks have changed. */
+  /** Notifies the server that local services or checks have changed. */
   readonly changed: () => void;
   readonly send: (method: string, path: string, options?: SendOptions) => Promise<Reply>;
   readonly get: (path: string, headers?: Readonly<Record<string, string>>) => Promise<Reply>;
@@ -67,7 +67,7 @@ export type FakeReply = (request: never, signal?: AbortSignal) => unknown;
 
 const open: { readonly server: HttpServer; readonly clock: VirtualClock }[] = [];
 
-/** Longer than a server waits for its last answers when it stops (ms). */
+/** Longer than the server's grace period when it stops (ms). */
 const stopMs = 10_000;
 
 /** Stops everything that was started; for `afterEach`. */
@@ -81,14 +81,14 @@ export async function stopAll(): Promise<void> {
   );
 }
 
-/** A server that gets its requests handed in, or over the listeners given. */
+/** Starts a server that receives injected requests, or listens on the given listeners. */
 export async function start(
   replies: Partial<Record<CallName, FakeReply>> = {},
   options: Partial<HttpOptions> = {},
   agentParts: Partial<AgentDoor> = {},
   listeners: readonly HttpListener[] = [],
   snapshots?: Snapshots,
-  /** With it answers are remembered, and the log is not to have a line a request. */
+  /** Enables the response cache, and disables debug logging, which would bypass it. */
   validity?: Validity,
   clock = new VirtualClock({ drain: () => new Promise((resolve) => setImmediate(resolve)) }),
 ): Promise<Harness> {
@@ -105,7 +105,7 @@ export async function start(
   const checks = new Map<string, HealthCheck>();
   const asked: unknown[][] = [];
   const changeListeners = new Set<() => void>();
-  /** As they were when they were asked for last. */
+  /** Snapshots of the records, which are reused until `changed` is called. */
   const records: { services?: Map<string, NodeService>; checks?: Map<string, HealthCheck> } = {};
   const note =
     (name: string) =>
@@ -216,7 +216,7 @@ async function inject(
     payload: Buffer.from(body),
     ...(signal === undefined ? {} : { signal }),
   });
-  // Not in the types of Node 20, which has it.
+  // Node.js 20 has this method, but its type declarations do not.
   const { res } = reply.raw as { readonly res: object } as { readonly res: { getRawHeaderNames(): string[] } };
   const names = res.getRawHeaderNames();
   return replyOf(
@@ -232,7 +232,7 @@ function replyOf(status: number, headers: readonly (readonly [string, string])[]
   return { status, headers: spelled, body: bytes.toString(), bytes };
 }
 
-/** One request on a connection of its own. */
+/** Sends one request on a new connection. */
 export function send(
   to: { readonly host: string; readonly port: number } | { readonly socketPath: string },
   method: string,
@@ -259,7 +259,7 @@ export function send(
   });
 }
 
-/** Sends bytes as they are and gives back all that comes until the connection closes. */
+/** Sends raw bytes and returns everything received until the connection closes. */
 export function sendBytes(port: number, text: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = createConnection(port, '127.0.0.1', () => socket.write(text));
@@ -271,7 +271,7 @@ export function sendBytes(port: number, text: string): Promise<string> {
   });
 }
 
-/** Sends bytes and gives back what came until `part` was in it; then hangs up. */
+/** Sends raw bytes, reads until the output contains `part`, and disconnects. */
 export function receiveUntil(port: number, text: string, part: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = createConnection(port, '127.0.0.1', () => socket.write(text));

@@ -1,4 +1,4 @@
-// Headers as browsers and tools send them; what pages cannot change decides.
+// Uses the headers that real browsers and tools send. Only headers that pages cannot change may decide the result.
 import type { IncomingHttpHeaders } from 'node:http';
 import { afterEach, describe, expect, test } from 'vitest';
 import { httpOptionDefaults } from '../../../src/http/index.ts';
@@ -8,7 +8,7 @@ import { start, stopAll } from './harness.ts';
 afterEach(stopAll);
 
 const firefox = 'Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0';
-/** Every request of a browser has these. */
+/** The headers of every browser request. */
 const browser = {
   'user-agent': firefox,
   accept: '*/*',
@@ -36,59 +36,59 @@ const fetched = (site: string, more: IncomingHttpHeaders = {}): IncomingHttpHead
   ...more,
 });
 
-describe('nobody is refused who is no browser, whatever the name', () => {
+describe('clients that are not browsers are allowed with any host name', () => {
   test.each<[string, IncomingHttpHeaders]>([
     ['curl', { 'user-agent': 'curl/8.14.1', accept: '*/*' }],
     ['wget', { 'user-agent': 'Wget/1.25.0', accept: '*/*', 'accept-encoding': 'identity', connection: 'Keep-Alive' }],
     ['Go', { 'user-agent': 'Go-http-client/1.1', 'accept-encoding': 'gzip' }],
     ['Python', { 'user-agent': 'python-requests/2.32', accept: '*/*', connection: 'keep-alive' }],
     [
-      'fetch of Node.js',
+      'Node.js fetch',
       { 'user-agent': 'node', connection: 'keep-alive', 'accept-language': '*', 'sec-fetch-mode': 'cors' },
     ],
-    ['fetch of Deno', { 'user-agent': 'Deno/2.5.6', accept: '*/*', 'accept-language': '*' }],
+    ['Deno fetch', { 'user-agent': 'Deno/2.5.6', accept: '*/*', 'accept-language': '*' }],
     ['PowerShell', { 'user-agent': 'Mozilla/5.0 (Windows NT; en-US) WindowsPowerShell/5.1', connection: 'Keep-Alive' }],
-    ['nothing at all', {}],
+    ['no headers', {}],
   ])('%s', (_, headers) => {
     expect(judge({ host: 'consul.example.com:8500', ...headers })).toBeNull();
     expect(judge({ host: 'consul.example.com:8500', ...headers }, {}, 'PUT')).toBeNull();
   });
 });
 
-describe('our own pages, and people', () => {
+describe('same-origin requests and user navigation are allowed', () => {
   test.each<[string, IncomingHttpHeaders]>([
-    ['a page of ours', fetched('same-origin')],
+    ['a same-origin page', fetched('same-origin')],
     ['the address bar', fetched('none', { 'sec-fetch-mode': 'navigate', 'sec-fetch-dest': 'document' })],
     ['an extension', fetched('none', { origin: 'chrome-extension://abc' })],
     ['a link', fetched('cross-site', { 'sec-fetch-mode': 'navigate', 'sec-fetch-dest': 'document' })],
-    ['an address', { ...browser, host: '10.0.0.5:8500' }],
-    ['an address, writing', { ...browser, host: '10.0.0.5:8500', origin: 'http://10.0.0.5:8500' }],
-    ['an address of IPv6', { ...browser, host: '[2001:db8::5]:8500', origin: 'http://[2001:db8::5]:8500' }],
-    ['the usual port', { ...browser, host: '10.0.0.5:80', origin: 'http://10.0.0.5' }],
-    ['the name of the node', { ...browser, host: 'harbour-1:8500' }],
-    ['a name that nobody outside can have', { ...browser, host: 'portolan:8500' }],
-    ['a name of our own DNS', { ...browser, host: 'Host-1.node.consul:8500' }],
-    ['a name of this machine', { ...browser, host: 'portolan.localhost.:8500' }],
+    ['an IP address', { ...browser, host: '10.0.0.5:8500' }],
+    ['a write to an IP address', { ...browser, host: '10.0.0.5:8500', origin: 'http://10.0.0.5:8500' }],
+    ['an IPv6 address', { ...browser, host: '[2001:db8::5]:8500', origin: 'http://[2001:db8::5]:8500' }],
+    ['the default port', { ...browser, host: '10.0.0.5:80', origin: 'http://10.0.0.5' }],
+    ['the node name', { ...browser, host: 'harbour-1:8500' }],
+    ['a host name without a dot', { ...browser, host: 'portolan:8500' }],
+    ["a name in the agent's DNS domain", { ...browser, host: 'Host-1.node.consul:8500' }],
+    ['a name below localhost', { ...browser, host: 'portolan.localhost.:8500' }],
   ])('%s', (_, headers) => {
     expect(judge(headers)).toBeNull();
   });
 });
 
-describe('pages of others', () => {
+describe('cross-origin requests are rejected', () => {
   const refused = (allow: string): unknown => ({ refusal: expect.stringContaining(`allowed_origins = ["${allow}"]`) });
 
   test.each<[string, string, IncomingHttpHeaders]>([
-    ['reading', 'https://evil.example', fetched('cross-site', { origin: 'https://evil.example' })],
-    ['of another port', 'http://localhost:3000', fetched('same-site', { origin: 'http://localhost:3000' })],
-    ['of a file', 'null', fetched('cross-site', { origin: 'null' })],
+    ['a fetch', 'https://evil.example', fetched('cross-site', { origin: 'https://evil.example' })],
+    ['from another port', 'http://localhost:3000', fetched('same-site', { origin: 'http://localhost:3000' })],
+    ['from a local file', 'null', fetched('cross-site', { origin: 'null' })],
     [
-      'as a script',
+      'from a script tag',
       'https://evil.example',
       fetched('cross-site', { 'sec-fetch-mode': 'no-cors', referer: 'https://evil.example/a' }),
     ],
-    ['that does not say which', 'https://its-host', fetched('cross-site', { 'sec-fetch-mode': 'no-cors' })],
+    ['from an unknown origin', 'https://its-host', fetched('cross-site', { 'sec-fetch-mode': 'no-cors' })],
     [
-      'in a frame',
+      'from a frame',
       'https://evil.example',
       fetched('cross-site', {
         'sec-fetch-mode': 'navigate',
@@ -102,45 +102,48 @@ describe('pages of others', () => {
     expect(judge(headers, {}, 'PUT')).toEqual(refused(allow));
   });
 
-  test('a form that is sent is no link', () => {
+  test('a form submission is not treated as a link', () => {
     const form = { 'sec-fetch-mode': 'navigate', 'sec-fetch-dest': 'document', origin: 'https://evil.example' };
     expect(judge(fetched('cross-site', form), {}, 'POST')).toEqual(refused('https://evil.example'));
   });
 
-  test('certificates do not help them', () => {
+  test('over TLS too', () => {
     expect(judge(fetched('cross-site', { origin: 'https://evil.example' }), {}, 'GET', true)).not.toBeNull();
   });
 });
 
-describe('a name that was made to point here', () => {
+describe('DNS rebinding', () => {
   const host = 'rebound.example:8500';
   test.each<[string, IncomingHttpHeaders]>([
-    ['reading', browser],
-    ['writing', { ...browser, origin: `http://${host}` }],
-    ['as somebody else', { ...browser, 'user-agent': 'curl/8' }],
-    ['behind a proxy', { ...browser, connection: 'close' }],
+    ['a read is rejected', browser],
+    ['a write is rejected', { ...browser, origin: `http://${host}` }],
+    ['a forged User-Agent is rejected', { ...browser, 'user-agent': 'curl/8' }],
+    ['a request through a proxy is rejected', { ...browser, connection: 'close' }],
   ])('%s', (_, headers) => {
     const verdict = judge({ ...headers, host });
     expect(verdict).toEqual({ refusal: expect.stringContaining('allowed_origins = ["rebound.example"]') });
   });
 
-  test('with a certificate for it, it is ours', () => {
+  test('the host name is allowed over TLS', () => {
     expect(judge({ ...browser, host }, {}, 'GET', true)).toBeNull();
   });
 
   test.each(['rebound.example', 'http://rebound.example:8500', 'https://rebound.example:8500/', '*'])(
-    'is a name of ours with %s',
+    'the host name is allowed by the entry %s',
     (allowed) => {
       expect(judge({ ...browser, host }, { allowedOrigins: [allowed] })).toBeNull();
     },
   );
 
-  test.each(['example', 'http://rebound.example', 'https://other.example'])('is none with %s', (allowed) => {
-    expect(judge({ ...browser, host }, { allowedOrigins: [allowed] })).not.toBeNull();
-  });
+  test.each(['example', 'http://rebound.example', 'https://other.example'])(
+    'the host name is not allowed by the entry %s',
+    (allowed) => {
+      expect(judge({ ...browser, host }, { allowedOrigins: [allowed] })).not.toBeNull();
+    },
+  );
 });
 
-describe('pages that are allowed', () => {
+describe('an origin is allowed', () => {
   const origin = 'https://ops.example';
   const asking = fetched('cross-site', { origin });
 
@@ -148,25 +151,25 @@ describe('pages that are allowed', () => {
     expect(judge(asking, { allowedOrigins: [allowed] })).toEqual({ granted: origin });
   });
 
-  test('by headers that are configured: nothing is added', () => {
+  test('by a configured response header, and no CORS headers are added', () => {
     for (const value of [origin, '*']) {
       expect(judge(asking, { responseHeaders: { 'access-control-allow-origin': value } })).toBeNull();
     }
     expect(judge(asking, { responseHeaders: { 'Access-Control-Allow-Origin': 'https://x.example' } })).not.toBeNull();
   });
 
-  test('a header that lets every page read makes no name ours', () => {
+  test('by a wildcard response header, but an unknown host name is not', () => {
     const responseHeaders = { 'Access-Control-Allow-Origin': '*' };
     expect(judge({ ...browser, host: 'rebound.example' }, { responseHeaders })).not.toBeNull();
   });
 });
 
-describe('over a connection', () => {
+describe('through the HTTP server', () => {
   const leader = { 'Status.Leader': () => '10.0.0.1:8300' };
   const path = '/v1/status/leader';
   const origin = 'https://ops.example';
 
-  test('another page is refused, with the setting that lets it in', async () => {
+  test('a cross-origin request is rejected with the setting that would allow it', async () => {
     const { get, send, calls } = await start(leader);
     const refused = await get(path, { Origin: origin });
     expect([refused.status, refused.headers['Access-Control-Allow-Origin']]).toEqual([403, undefined]);
@@ -177,7 +180,7 @@ describe('over a connection', () => {
     expect(calls).toEqual([]);
   });
 
-  test('an allowed one may read the answer and send a token', async () => {
+  test('an allowed origin can read the response and send a token', async () => {
     const settings = {
       allowedOrigins: ['ops.example'],
       responseHeaders: { 'access-control-allow-origin': 'https://x' },
@@ -200,13 +203,13 @@ describe('over a connection', () => {
     });
   });
 
-  test('headers that are configured work as they did', async () => {
+  test('configured CORS headers are sent unchanged', async () => {
     const { get } = await start(leader, { responseHeaders: { 'Access-Control-Allow-Origin': '*' } });
     const { status, headers } = await get(path, { Origin: origin });
     expect([status, headers['Access-Control-Allow-Origin'], headers['Vary']]).toEqual([200, '*', 'Accept-Encoding']);
   });
 
-  test('a reload takes other origins', async () => {
+  test('a reload applies new allowed origins', async () => {
     const { get, server } = await start(leader);
     expect((await get(path, { Origin: origin })).status).toBe(403);
     server.reload({ ...httpOptionDefaults, datacenter: 'dc1', allowedOrigins: ['*'] });

@@ -1,4 +1,5 @@
-// With ACLs an answer is remembered for those who ask with the same token, while that token may the same.
+// With ACLs, a cached response is served only to requests with the same token, and only while its permissions are
+// unchanged.
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Validity } from '../../../src/lib/index.ts';
 import { type ACLToken, type CallName, emptyPolicy, emptyToken } from '../../../src/model/index.ts';
@@ -8,7 +9,7 @@ import { type FakeReply, type Harness, listen, stopAll } from './harness.ts';
 
 const master = '5ec2e7a0-0000-4000-8000-00000000dead';
 const reads: readonly CallName[] = ['KVS.Get'];
-/** The shortest life that tokens may have. */
+/** The minimum TTL of a token. */
 const ttlMs = 60_000;
 
 let single: Single;
@@ -58,7 +59,7 @@ async function token(wanted: Partial<ACLToken> = {}): Promise<ACLToken> {
   });
 }
 
-/** A client whose questions are looked up before they are read. */
+/** Returns a client whose connection uses the fast path. */
 async function client(secret: string): Promise<(path?: string) => Promise<string>> {
   const made = new Client(harness);
   clients.push(made);
@@ -70,7 +71,7 @@ async function client(secret: string): Promise<(path?: string) => Promise<string
   return ask;
 }
 
-test('who asks with the same token gets what is remembered, others their own answer', async () => {
+test('only requests with the same token get the cached response', async () => {
   const { SecretID } = await token();
   const [one, same, stranger] = [await client(SecretID), await client(SecretID), await client('nobody')];
   const before = harness.calls.length;
@@ -79,7 +80,7 @@ test('who asks with the same token gets what is remembered, others their own ans
   expect(await stranger()).toBe('403 ACL not found');
 });
 
-test('a token in the address counts as well', async () => {
+test('a token in the URL is part of the cache key', async () => {
   const { SecretID } = await token();
   const ask = await client('');
   for (let count = 0; count < 2; count++) expect(await ask(`/v1/kv/a?raw&token=${SecretID}`)).toBe('200 1');
@@ -87,14 +88,14 @@ test('a token in the address counts as well', async () => {
 });
 
 test.each<[string, (made: ACLToken) => Promise<unknown>, string]>([
-  ['its policy is another', () => policyWith('key "b" { policy = "read" }', policy), '403 Permission denied'],
+  ["the token's policy changes", () => policyWith('key "b" { policy = "read" }', policy), '403 Permission denied'],
   [
-    'it is deleted',
+    'the token is deleted',
     ({ AccessorID }) => single.call('ACL.TokenDelete', { Token: master, TokenID: AccessorID }),
     '403 ACL not found',
   ],
-  ['its time is over', () => single.clock.advance(ttlMs), '403 ACL not found'],
-])('nothing is given again to a token when %s', async (_, change, refusal) => {
+  ['the token expires', () => single.clock.advance(ttlMs), '403 ACL not found'],
+])('a cached response is invalidated when %s', async (_, change, refusal) => {
   const made = await token({ ExpirationTTL: ttlMs * 1e6 });
   const ask = await client(made.SecretID);
   expect(await ask()).toBe('200 1');
@@ -102,7 +103,7 @@ test.each<[string, (made: ACLToken) => Promise<unknown>, string]>([
   expect(await ask()).toBe(refusal);
 });
 
-test('a token that is gone does not wait beside those who asked with it before', async () => {
+test('a request with a deleted token does not join an earlier blocking query', async () => {
   const made = await token();
   const waits = '/v1/kv/a?raw&index=1000&wait=10s';
   const [first, second] = [new Client(harness), new Client(harness)];

@@ -11,7 +11,7 @@ afterEach(stopAll);
 
 const leader = { 'Status.Leader': () => '10.0.0.1:8300' };
 
-/** Without the headers every HTTP server adds. */
+/** Removes the headers that every HTTP server adds. */
 function own(headers: Readonly<Record<string, string>>): Record<string, string> {
   const { Date: _, Connection: __, 'Content-Length': ___, 'Keep-Alive': ____, ...rest } = headers;
   return rest;
@@ -37,7 +37,7 @@ describe('paths', () => {
   });
 
   test.each(['/nothing', '/v1', '/v1/', '/v1/catalog', '/v1/catalog/nodes/', '/v1/KV/x', '/v1/acl'])(
-    '%s is unknown',
+    '%s gets a 404',
     async (path) => {
       const { get } = await listen({}, { responseHeaders: { 'X-A': '1' } });
       const got = await get(path);
@@ -45,11 +45,14 @@ describe('paths', () => {
     },
   );
 
-  test.each(['/v1/kv/%0A', '/v1/kv/%00', '/v1/kv/%E2%80%A8', '/v1/kv/%C2%A0'])('%s is not printable', async (path) => {
-    const { get } = await listen();
-    const got = await get(path);
-    expect([got.status, got.body, own(got.headers)]).toEqual([400, '', {}]);
-  });
+  test.each(['/v1/kv/%0A', '/v1/kv/%00', '/v1/kv/%E2%80%A8', '/v1/kv/%C2%A0'])(
+    '%s is rejected as non-printable',
+    async (path) => {
+      const { get } = await listen();
+      const got = await get(path);
+      expect([got.status, got.body, own(got.headers)]).toEqual([400, '', {}]);
+    },
+  );
 
   test('the filter for non-printable paths can be turned off', async () => {
     const { get, calls } = await listen(
@@ -60,21 +63,21 @@ describe('paths', () => {
     expect(calls[0]?.request).toMatchObject({ Key: 'a\nb' });
   });
 
-  test('an escape that cannot be decoded: 400 in the path, 500 in the query', async () => {
+  test('an invalid escape gets a 400 in the path and a 500 in the query', async () => {
     const { get } = await listen();
     expect((await get('/v1/kv/%zz')).status).toBe(400);
     const got = await get('/v1/kv/a?%zz');
     expect([got.status, got.body, own(got.headers)]).toEqual([500, '', { Vary: 'Accept-Encoding' }]);
   });
 
-  test('the root says who is there', async () => {
+  test('the root path identifies the agent', async () => {
     const { get } = await listen();
     expect(await get('/')).toMatchObject({ status: 200, body: 'Consul Agent' });
   });
 });
 
 describe('methods', () => {
-  test.each(['POST', 'PATCH', 'HEAD', 'TRACE', 'PROPFIND'])('%s is refused', async (method) => {
+  test.each(['POST', 'PATCH', 'HEAD', 'TRACE', 'PROPFIND'])('%s is rejected', async (method) => {
     const { send } = await listen();
     const got = await send(method, '/v1/kv/x');
     expect(got.status).toBe(405);
@@ -86,7 +89,7 @@ describe('methods', () => {
     expect(got.body).toBe(method === 'HEAD' ? '' : `method ${method} not allowed`);
   });
 
-  test('a verb that nobody knows is refused in the same way', async () => {
+  test('a method that the parser does not support gets the same 405', async () => {
     const { port } = await listen();
     const got = await sendBytes(port, 'BREW /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n');
     expect(got).toMatch(/^HTTP\/1\.1 405 Method Not Allowed\r\n/);
@@ -107,7 +110,7 @@ describe('methods', () => {
 });
 
 describe('configuration', () => {
-  test('response headers stand on every answer of a known path, with canonical names', async () => {
+  test('configured headers are added to every endpoint response with canonical names', async () => {
     const { send, get } = await listen(leader, {
       responseHeaders: { 'x-golden-test': 'yes', vary: 'mine' },
       translateWanAddrs: true,
@@ -123,7 +126,7 @@ describe('configuration', () => {
     expect((await send('POST', '/v1/kv/x')).headers['X-Golden-Test']).toBe('yes');
   });
 
-  test('response headers that no answer can carry are left out or made so, and stop nobody', async () => {
+  test('invalid configured headers are omitted or sanitized without crashing the server', async () => {
     const { get, send } = await listen(leader, {
       responseHeaders: {
         'x-place': 'Tōkyō 東京',
@@ -147,7 +150,7 @@ describe('configuration', () => {
     expect((await send('PURGE', '/v1/kv/x')).status).toBe(405);
   });
 
-  test('blocked endpoints are refused before the method is looked at', async () => {
+  test('blocked endpoints are rejected before the method is checked', async () => {
     const { send, get } = await listen(leader, { blockEndpoints: ['/v1/agent/mon', '/v1/kv/'] });
     for (const path of ['/v1/agent/monitor', '/v1/kv/x']) {
       expect(await send('POST', path)).toMatchObject({
@@ -158,7 +161,7 @@ describe('configuration', () => {
     expect((await get('/v1/status/leader')).status).toBe(200);
   });
 
-  test('writes may be left to some networks', async () => {
+  test('writes can be restricted to certain networks', async () => {
     const { send, get } = await listen(leader, { allowWriteHttpFrom: ['192.0.2.0/24'] });
     expect(await send('PUT', '/v1/kv/x')).toMatchObject({ status: 403, body: 'Access is restricted' });
     expect((await send('POST', '/v1/kv/x')).status).toBe(405);
@@ -166,7 +169,7 @@ describe('configuration', () => {
     expect((await get('/v1/status/leader')).status).toBe(200);
   });
 
-  test('a unix socket gets the mode asked for', async () => {
+  test('a Unix socket gets the configured mode', async () => {
     const { server } = await listen(leader);
     const path = join(mkdtempSync(join(tmpdir(), 'portolan-')), 'http.sock');
     await server.start([{ kind: 'unix', path, mode: 0o600 }]);
@@ -197,7 +200,7 @@ describe('compression', () => {
     expect([missing.headers['Content-Encoding'], missing.body]).toEqual([undefined, '']);
   });
 
-  test('a large answer arrives whole', async () => {
+  test('a large compressed response arrives intact', async () => {
     const value = new Uint8Array(100_000).fill(65);
     const { get } = await listen({
       'KVS.Get': () => ({
@@ -217,7 +220,7 @@ describe('errors', () => {
     ['rpc error making call: rate limit exceeded, try again later or against a different server', 429],
     ['rate limit exceeded for operation that can only be performed by the leader, try again later', 503],
     ['No cluster leader', 500],
-  ])('a call that fails with "%s" is answered with %d', async (message, status) => {
+  ])('an RPC that fails with "%s" gets status %d', async (message, status) => {
     const fail = (): never => {
       throw new CallError(message);
     };
@@ -236,12 +239,12 @@ describe('errors', () => {
     });
   });
 
-  test('what the agent refuses keeps its status', async () => {
+  test('an AgentRequestError keeps its status', async () => {
     const { put } = await listen({}, {}, { leave: () => Promise.reject(new AgentRequestError(418, 'no')) });
     expect(await put('/v1/agent/leave')).toMatchObject({ status: 418, body: 'no' });
   });
 
-  test('the log names who was refused by rights, by size, or by a failure, once and without the token', async () => {
+  test('permission, size and server errors are logged once, with the client and without the token', async () => {
     const refuse = (error: Error) => (): never => {
       throw error;
     };
@@ -271,8 +274,8 @@ describe('errors', () => {
   });
 });
 
-describe('the life of a request', () => {
-  test('a blocking query ends when its client goes', async () => {
+describe('request lifecycle', () => {
+  test('a blocking query is aborted when its client disconnects', async () => {
     let aborted: (() => void) | undefined;
     const ended = new Promise<void>((resolve) => (aborted = resolve));
     let called: (() => void) | undefined;
@@ -295,7 +298,7 @@ describe('the life of a request', () => {
     await ended;
   });
 
-  test('a stop ends blocking queries and streams at once', async () => {
+  test('stopping the server aborts blocking queries and streams immediately', async () => {
     let left = false;
     let called: (() => void) | undefined;
     const began = new Promise<void>((resolve) => (called = resolve));
@@ -330,7 +333,7 @@ describe('the life of a request', () => {
     expect(received).not.toContain('Content-Encoding');
   });
 
-  test('a stop does not wait long for a client that does not finish its request', async () => {
+  test('stopping the server waits only briefly for an unfinished request', async () => {
     const { port, server, clock, get } = await listen(leader);
     const slow = sendBytes(port, 'GET /v1/status/leader HTTP/1.1\r\n').catch(() => '');
     expect((await get('/v1/status/leader')).status).toBe(200);
@@ -340,7 +343,7 @@ describe('the life of a request', () => {
     expect(await slow).toBe('');
   });
 
-  test('a KV value that is announced too large is refused before it is read', async () => {
+  test('a KV value with an excessive Content-Length is rejected before it is read', async () => {
     const { send, calls } = await listen({}, { kvMaxValueSize: 100 });
     const got = await send('PUT', '/v1/kv/x', { body: 'x'.repeat(101) });
     expect([got.status, got.body]).toEqual([
@@ -377,7 +380,7 @@ describe('connections', () => {
     while (!holds()) await new Promise((resolve) => setImmediate(resolve));
   };
 
-  test('the request of a pipeline whose turn it is ends with its connection, and those behind it never begin', async () => {
+  test('closing a connection aborts its active request and drops the pipelined ones', async () => {
     const signals: AbortSignal[] = [];
     const { port } = await listen(waiting(signals));
     const socket = createConnection(port, '127.0.0.1');
@@ -389,7 +392,7 @@ describe('connections', () => {
     expect(signals).toHaveLength(1);
   });
 
-  test('many waiting requests raise no warning of a leak', async () => {
+  test('many pipelined requests cause no listener leak warning', async () => {
     const warnings: string[] = [];
     const note = (warning: Error): void => void warnings.push(warning.name);
     process.on('warning', note);

@@ -57,7 +57,7 @@ function get(port: number, options: ConnectionOptions = {}): Promise<string> {
   });
 }
 
-/** What comes back for raw bytes, until the other end closes. */
+/** Sends raw bytes and returns everything received until the connection closes. */
 async function exchange(port: number, bytes: string): Promise<string> {
   const socket = connectTcp(port, '127.0.0.1');
   let answer = '';
@@ -74,21 +74,21 @@ describe('the HTTPS listener', () => {
     expect(await get(port)).toBe('200 "192.0.2.1:8300"');
   });
 
-  test('offers HTTP/1.1 to a client that would take HTTP/2', async () => {
+  test('negotiates HTTP/1.1 with a client that also offers HTTP/2', async () => {
     const { port } = await serve();
     const socket = await shakeHands(port, { ALPNProtocols: ['h2', 'http/1.1'] });
     expect(socket.alpnProtocol).toBe('http/1.1');
     socket.destroy();
   });
 
-  test('tells who speaks plain HTTP', async () => {
+  test('responds to plain HTTP with an explanation', async () => {
     const { port } = await serve();
     const answer = await exchange(port, 'GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n');
     expect(answer).toMatch(/^HTTP\/1\.1 400 Bad Request\r\n/);
     expect(answer).toContain('\r\n\r\nClient sent an HTTP request to an HTTPS server.');
   });
 
-  test('survives what is neither, and a connection that ends at once', async () => {
+  test('survives an invalid handshake and a connection that closes immediately', async () => {
     const { port } = await serve();
     expect(await exchange(port, '\u0016\u0003nonsense')).not.toContain('HTTP/');
     connectTcp(port, '127.0.0.1').end();
@@ -100,7 +100,7 @@ describe('the HTTPS listener', () => {
     await expect(shakeHands(port)).rejects.toThrow(/handshake failure/);
   });
 
-  test('closes a connection that says nothing for too long', async () => {
+  test('closes a connection that stays idle before the handshake', async () => {
     const { port, clock } = await serve({ handshakeTimeoutMs: 3_000 });
     const socket = connectTcp(port, '127.0.0.1');
     socket.on('error', () => undefined);
@@ -116,7 +116,7 @@ describe('the HTTPS listener', () => {
     ['tls12', 'TLSv1.2', true],
     ['tls13', 'TLSv1.2', false],
     ['tls10', 'TLSv1', true],
-  ] as const)('with %s takes %s: %j', async (minVersion, version, isTaken) => {
+  ] as const)('with minimum version %s accepts %s: %j', async (minVersion, version, isTaken) => {
     const { port } = await serve({ minVersion });
     const shaken = shakeHands(port, { minVersion: version, maxVersion: version, ciphers: 'DEFAULT:@SECLEVEL=0' });
     if (!isTaken) await expect(shaken).rejects.toThrow();
@@ -127,7 +127,7 @@ describe('the HTTPS listener', () => {
     }
   });
 
-  test('takes only the suites named', async () => {
+  test('accepts only the configured cipher suites', async () => {
     const { port } = await serve({ cipherSuites: ['TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384'] });
     const socket = await shakeHands(port, { maxVersion: 'TLSv1.2' });
     expect(socket.getCipher().standardName).toBe('TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384');
@@ -139,7 +139,7 @@ describe('the HTTPS listener', () => {
   test.each([
     [true, 'ECDHE-ECDSA-AES256-GCM-SHA384'],
     [false, 'ECDHE-ECDSA-AES128-GCM-SHA256'],
-  ])('with its own order preferred (%j) chooses %s', async (preferServerCipherSuites, chosen) => {
+  ])('with preferServerCipherSuites=%j chooses %s', async (preferServerCipherSuites, chosen) => {
     const cipherSuites = ['TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384', 'TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256'];
     const { port } = await serve({ cipherSuites, preferServerCipherSuites });
     const ciphers = 'ECDHE-ECDSA-AES128-GCM-SHA256:ECDHE-ECDSA-AES256-GCM-SHA384';
@@ -148,23 +148,23 @@ describe('the HTTPS listener', () => {
     socket.destroy();
   });
 
-  describe('that demands certificates of clients', () => {
-    test('serves who has one', async () => {
+  describe('with client certificate verification', () => {
+    test('serves a client with a valid certificate', async () => {
       const { port } = await serve({ verifyIncoming: true });
       expect(await get(port, client)).toMatch(/^200 /);
     });
 
     test.each([
-      ['nobody', {}],
-      ['who has one of another authority', stranger],
-    ])('refuses %s', async (_, presented) => {
+      ['a client without a certificate', {}],
+      ['a certificate from another CA', stranger],
+    ])('rejects %s', async (_, presented) => {
       const { port, calls } = await serve({ verifyIncoming: true });
       await expect(get(port, presented)).rejects.toThrow();
       expect(calls).toEqual([]);
     });
   });
 
-  test('takes new certificates and demands for the next connection; an open one stays', async () => {
+  test('applies reloaded TLS settings to new connections and keeps open ones', async () => {
     const harness = await serve();
     const open = await shakeHands(harness.port);
     const next = await TestAuthority.create('next authority');
@@ -178,14 +178,14 @@ describe('the HTTPS listener', () => {
     expect(answer.toString()).toContain('200 OK');
   });
 
-  test('keeps what it has when a reload brings what cannot be used', async () => {
+  test('keeps its settings if a reload has an invalid key', async () => {
     const harness = await serve();
     const broken = tlsOf({ key: (await authority.issue('other')).key });
     expect(() => harness.server.reload({ ...httpOptionDefaults, datacenter: 'dc1', tls: broken })).toThrow(/key/);
     expect(await get(harness.port)).toMatch(/^200 /);
   });
 
-  test('counts connections of one client before their handshake, and tells those over the limit', async () => {
+  test("counts a client's connections before the handshake and responds with 429 over the limit", async () => {
     const harness = await start({ 'Status.Leader': () => '' }, { tls: tlsOf(), maxConnsPerClient: 1 }, {}, [
       { kind: 'tcp', host: '127.0.0.1', port: 0, tls: true },
     ]);
@@ -204,6 +204,6 @@ test.each([
   ['TLS_RSA_WITH_3DES_EDE_CBC_SHA', 'DES-CBC3-SHA'],
   ['TLS_ECDHE_RSA_WITH_RC4_128_SHA', 'ECDHE-RSA-RC4-SHA'],
   ['TLS_AES_128_GCM_SHA256', 'TLS_AES_128_GCM_SHA256'],
-])('OpenSSL calls %s %s', (name, openssl) => {
+])('the OpenSSL name of %s is %s', (name, openssl) => {
   expect(opensslCipherSuite(name)).toBe(openssl);
 });

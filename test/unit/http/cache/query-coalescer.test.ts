@@ -1,4 +1,4 @@
-// Blocking queries that are asked once for all who ask the same.
+// Tests the coalescing of identical blocking queries.
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Validity } from '../../../../src/lib/index.ts';
 import type { QueryOptions } from '../../../../src/model/index.ts';
@@ -14,12 +14,12 @@ interface Waiting {
 
 const question = '/v1/kv/a?raw&index=5&wait=10s';
 let leads: boolean;
-/** Of the state. */
+/** The current index of the state. */
 let current: number;
-/** Bytes behind each answer. */
+/** The length to which each response body is padded. */
 let padding: number;
 let validity: Validity;
-/** What the endpoint was asked and has not answered. */
+/** The RPCs that are currently blocked. */
 let waiting: Waiting[];
 let harness: Harness;
 const clients: Client[] = [];
@@ -73,7 +73,7 @@ afterEach(async () => {
 
 const askedTimes = (count: number): Promise<unknown> =>
   waitUntil(
-    () => `the endpoint to have ${count} questions; it has ${waiting.length}`,
+    () => `${count} blocked RPCs; there are ${waiting.length}`,
     () => waiting.length === count,
   );
 const settled = async (): Promise<void> => {
@@ -81,7 +81,7 @@ const settled = async (): Promise<void> => {
 };
 const bodyOf = (answer: string): string => answer.split('\r\n\r\n')[1]!;
 
-/** Clients that ask the same, the first one before the others. */
+/** Returns clients that have sent the same blocking query. The first one is the flight's leader. */
 async function blocked(count: number): Promise<readonly Client[]> {
   const asking = Array.from({ length: count }, () => new Client(harness));
   clients.push(...asking);
@@ -96,7 +96,7 @@ async function blocked(count: number): Promise<readonly Client[]> {
   return asking;
 }
 
-test('all are told what one has asked, with the same bytes', async () => {
+test('identical queries make one RPC and get the same bytes', async () => {
   const asking = await blocked(5);
   expect(waiting).toHaveLength(1);
   waiting[0]!.answer(6);
@@ -104,11 +104,11 @@ test('all are told what one has asked, with the same bytes', async () => {
   expect(answers.map(bodyOf)).toEqual(Array.from({ length: 5 }, () => 'of 6'));
   expect(harness.counts).toEqual({ 'rpc.query': 4 });
   expect(new Set(answers.map((answer) => answer.replace(/Date: .*/, ''))).size).toBe(1);
-  // Their connections go on.
+  // The connections remain usable.
   expect(await Promise.all(asking.map(async (client) => bodyOf(await client.ask('/v1/kv/a?raw'))))).toContain('of 5');
 });
 
-test('a long answer is made for each of them, as writing it to all at once would hold up others', async () => {
+test('a large response is built per client, because writing it to all at once would block the event loop', async () => {
   padding = 1024 * 1024;
   const asking = await blocked(3);
   current = 6;
@@ -119,7 +119,7 @@ test('a long answer is made for each of them, as writing it to all at once would
   expect(blocking).toHaveLength(3);
 });
 
-test('who asks when the answer has been made asks anew', async () => {
+test('a query that arrives after the response makes a new RPC', async () => {
   const [first, second] = await blocked(2);
   validity.clusterChanged();
   waiting.splice(0)[0]!.answer(6);
@@ -128,12 +128,12 @@ test('who asks when the answer has been made asks anew', async () => {
   await askedTimes(1);
 });
 
-test('who asks after a write is not told what was made of the state before it', async () => {
+test('a query that arrives after a write does not get a response from before the write', async () => {
   const [first] = await blocked(1);
   const second = new Client(harness);
   clients.push(second);
   await second.warmUp();
-  // The answer to the first may have been made by now, and be on its way.
+  // The first client's response may already have been computed.
   validity.clusterChanged();
   second.send(questionOf(question));
   await askedTimes(2);
@@ -143,7 +143,7 @@ test('who asks after a write is not told what was made of the state before it', 
   expect(bodyOf(await second.answer())).toBe('of 7');
 });
 
-test('those who ask after a write are told alike, too', async () => {
+test('queries that arrive after a write are coalesced with each other', async () => {
   const [before] = await blocked(1);
   validity.clusterChanged();
   const after = await blocked(3);
@@ -153,7 +153,7 @@ test('those who ask after a write are told alike, too', async () => {
   expect(bodyOf(await before!.answer())).toBe('of 6');
 });
 
-test('who is left when the time of another is over does not wait for those who came after a write', async () => {
+test('a waiter whose leader times out does not join a newer flight', async () => {
   const [first] = await blocked(1);
   await harness.clock.advance(3_000);
   const left = new Client(harness);
@@ -173,18 +173,18 @@ test('who is left when the time of another is over does not wait for those who c
   expect([bodyOf(await left.answer()), last!.received]).toEqual(['of 5', '']);
 });
 
-test('one who leaves is missed by nobody, not even the one who asked', async () => {
+test('other waiters are unaffected when a waiter or the leader disconnects', async () => {
   const [asked, next, leaves, stays] = await blocked(4);
   leaves!.close();
   await harness.clock.advance(4_000);
   asked!.close();
-  await waitUntil('the next to be asked', () => waiting[0]?.waitMs === 6_000);
+  await waitUntil('the next waiter to become the leader', () => waiting[0]?.waitMs === 6_000);
   expect(waiting).toHaveLength(1);
   waiting[0]!.answer(7);
   expect([bodyOf(await next!.answer()), bodyOf(await stays!.answer())]).toEqual(['of 7', 'of 7']);
 });
 
-test('nobody is told before its time that nothing is new', async () => {
+test('a waiter gets no timeout response before its own wait time expires', async () => {
   const [early] = await blocked(1);
   await harness.clock.advance(3_000);
   const late = await Promise.all(
@@ -207,7 +207,7 @@ test('nobody is told before its time that nothing is new', async () => {
   for (const client of late) expect(bodyOf(await client.answer())).toBe('of 5');
 });
 
-test('all are told at once that the state was replaced, also when the time of the first is over', async () => {
+test("a lower index is delivered to all waiters immediately, even after the leader's wait time", async () => {
   const [early] = await blocked(1);
   await harness.clock.advance(3_000);
   const late = new Client(harness);
@@ -221,13 +221,13 @@ test('all are told at once that the state was replaced, also when the time of th
   expect(waiting).toEqual([]);
 });
 
-test('a failure is told to all', async () => {
+test('an error is delivered to all waiters', async () => {
   const asking = await blocked(3);
   waiting[0]!.fail();
   for (const client of asking) expect(await client.answer()).toMatch(/^HTTP\/1\.1 500 [^]*No cluster leader$/);
 });
 
-test('one who asks on while it waits is served in turn', async () => {
+test('a request that a waiter pipelines is handled in order', async () => {
   const [, talks] = await blocked(2);
   talks!.send(questionOf('/v1/kv/a?raw'));
   await askedTimes(2);
@@ -237,7 +237,7 @@ test('one who asks on while it waits is served in turn', async () => {
   expect([bodyOf(await talks!.answer()), bodyOf(await talks!.answer())]).toEqual(['of 8', 'of 5']);
 });
 
-test('a client that closes its half waits for nothing any more', async () => {
+test('a waiter that half-closes its connection stops waiting', async () => {
   const [first, half] = await blocked(2);
   half!.socket.end();
   await waitUntil('the connection to be closed', () => half!.isClosed);
@@ -245,9 +245,9 @@ test('a client that closes its half waits for nothing any more', async () => {
   expect([bodyOf(await first!.answer()), half!.received]).toEqual(['of 6', '']);
 });
 
-test('a client that closes its half right behind its question is told what is known', async () => {
+test('a waiter that half-closes right after its request gets an immediately available response', async () => {
   const [first, half] = await blocked(2);
-  // The first one is about to hear of it.
+  // The leader is about to be woken by this change.
   current = 6;
   half!.socket.end();
   expect(bodyOf(await half!.answer())).toBe('of 6');
@@ -255,14 +255,14 @@ test('a client that closes its half right behind its question is told what is kn
   expect(bodyOf(await first!.answer())).toBe('of 6');
 });
 
-test('a stop ends them all', async () => {
+test('stopping the server closes all waiting connections', async () => {
   const asking = await blocked(4);
   void harness.server.stop();
   await waitUntil('all connections to be closed', () => asking.every(({ isClosed }) => isClosed));
   expect(asking.map(({ received }) => received)).toEqual(['', '', '', '']);
 });
 
-test('a server that does not lead asks for each', async () => {
+test('a server that is not the Raft leader does not coalesce queries', async () => {
   const asking = await blocked(1);
   leads = false;
   const other = new Client(harness);

@@ -1,5 +1,5 @@
-// What is remembered, and when it holds no more. That the short cut gives the same bytes for any stream of requests is
-// shown in test/chaos/remembered-answers.test.ts.
+// Tests which responses are cached and when they are invalidated. test/chaos/response-cache.test.ts checks that the
+// fast path returns the same bytes for any stream of requests.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { wholeAnswer } from '../../../../src/http/cache/raw-response.ts';
 import { RememberedAnswers } from '../../../../src/http/cache/response-cache.ts';
@@ -57,7 +57,7 @@ async function client(of = harness): Promise<Client> {
 const withoutDate = (answer: string): string => answer.replace(/Date: .*/, '');
 const bodyOf = (answer: string): string => answer.split('\r\n\r\n')[1]!;
 
-/** How often an endpoint is asked while a client asks it three times. */
+/** Sends the same request three times and returns the number of RPCs. */
 async function timesAsked(path: string, headers = '', of = harness): Promise<number> {
   const asking = await client(of);
   const before = of.calls.length;
@@ -65,7 +65,7 @@ async function timesAsked(path: string, headers = '', of = harness): Promise<num
   return of.calls.length - before;
 }
 
-test('who asks the same gets the same bytes, and the endpoint is asked once', async () => {
+test('identical requests make one RPC and get the same bytes', async () => {
   const [one, other] = [await client(), await client()];
   const before = harness.calls.length;
   const first = await one.ask('/v1/kv/a?raw');
@@ -79,12 +79,12 @@ test('who asks the same gets the same bytes, and the endpoint is asked once', as
 test.each([
   [200_000, 1],
   [300_000, 3],
-])('for three answers of %i bytes the endpoint is asked %i times', async (bytes, times) => {
+])('three responses of %i bytes make %i RPCs', async (bytes, times) => {
   value = 'x'.repeat(bytes);
   expect(await timesAsked('/v1/kv/a?raw')).toBe(times);
 });
 
-test('each answer has the date of its second', async () => {
+test('a cached response has a current Date header', async () => {
   const asking = await client();
   const dates: number[] = [];
   for (let count = 0; count < 3; count++) {
@@ -95,23 +95,23 @@ test('each answer has the date of its second', async () => {
   expect(dates.map((date) => date - dates[0]!)).toEqual([0, 1_000, 2_000]);
 });
 
-test('each answer is counted', async () => {
+test('cached responses are counted in the metrics', async () => {
   const asking = await client();
   const before = harness.samples.length;
   for (let count = 0; count < 5; count++) await asking.ask('/v1/kv/a');
   expect(harness.samples.slice(before)).toEqual(Array.from({ length: 5 }, () => 'http.GET.v1.kv._'));
-  // The first one is counted by the server, of which there is none here.
+  // The Raft server counts the first query, and this test has none.
   expect(harness.counts).toEqual({ 'rpc.query': 4 });
 });
 
-describe('a remembered answer is given no more', () => {
+describe('a cached response is not served', () => {
   test.each<[string, () => void | Promise<void>]>([
-    ['after a write, another leader or a restore', () => validity.clusterChanged()],
-    ['after other settings or tokens', () => validity.allChanged()],
-    ['while this server does not lead', () => void (leads = false)],
+    ['after a write, a leader change or a restore', () => validity.clusterChanged()],
+    ['after a change to the configuration or tokens', () => validity.allChanged()],
+    ['while this server is not the leader', () => void (leads = false)],
     ['after a reload', () => harness.server.reload({ ...settings, responseHeaders: { 'X-New': 'yes' } })],
   ])('%s', async (_, change) => {
-    // Both have it from before. What the first is told anew is the second's, too.
+    // Both clients get the cached response first. They also share the one that replaces it.
     const [one, other] = [await client(), await client()];
     for (const asking of [one, other, one, other]) expect(bodyOf(await asking.ask('/v1/kv/a?raw'))).toBe('one');
     value = 'two';
@@ -120,7 +120,7 @@ describe('a remembered answer is given no more', () => {
     for (const asking of [one, other, one, other]) expect(bodyOf(await asking.ask('/v1/kv/a?raw'))).toBe('two');
   });
 
-  test('when a service of this agent has changed', async () => {
+  test('after a local service has changed', async () => {
     const asking = await client();
     const list = async (): Promise<string> => bodyOf(await asking.ask('/v1/agent/services'));
     expect([await list(), await list()]).toEqual(['{}', '{}']);
@@ -131,47 +131,47 @@ describe('a remembered answer is given no more', () => {
   });
 });
 
-describe('never remembered is', () => {
-  test('(what is, is asked once)', async () => {
+describe('the cache is bypassed for', () => {
+  test('no request with only supported parameters (control case)', async () => {
     expect(await timesAsked('/v1/kv/a?stale&dc=dc1&pretty')).toBe(1);
   });
 
   test.each([
-    ['what must be asked of all', '/v1/kv/a?consistent'],
-    ['what is nobody’s to remember', '/v1/health/service/web?near=_agent'],
-    ['what the agent’s cache tells', '/v1/health/service/web?cached'],
+    ['a consistent read', '/v1/kv/a?consistent'],
+    ['a read sorted by distance', '/v1/health/service/web?near=_agent'],
+    ['a read from the agent cache', '/v1/health/service/web?cached'],
     ['an unknown parameter', '/v1/kv/a?new'],
     ['another datacenter', '/v1/kv/a?dc=dc2'],
-    ['what is not there', '/v1/kv/none'],
-    ['what a browser asks', '/v1/kv/a', 'Accept-Language: de\r\nConnection: keep-alive\r\n'],
-    ['an index that has not passed', '/v1/kv/a?index=5&wait=1ms'],
+    ['a missing key', '/v1/kv/none'],
+    ['a browser request', '/v1/kv/a', 'Accept-Language: de\r\nConnection: keep-alive\r\n'],
+    ['a blocking query that times out', '/v1/kv/a?index=5&wait=1ms'],
   ])('%s', async (_, path, headers = '') => {
     expect(await timesAsked(path, headers)).toBe(3);
   });
 
-  test('anything, while the log has a line for each request', async () => {
+  test('every request while debug logging is enabled', async () => {
     const loud = await listen({ 'KVS.Get': () => ({ ...meta, Entries: [{ ...entry, Value: null }] }) });
     expect(await timesAsked('/v1/kv/a', '', loud)).toBe(3);
   });
 
-  test('with headers that Node.js would write', async () => {
+  test('configured headers that Node.js also generates', async () => {
     const other = await started({ responseHeaders: { Date: 'any' } });
     expect(await timesAsked('/v1/kv/a', '', other)).toBe(3);
   });
 });
 
-test('an answer that came ahead of the index that was asked for is remembered', async () => {
+test('a response with a higher index than requested is cached', async () => {
   expect(await timesAsked('/v1/kv/a?index=4')).toBe(1);
 });
 
-test('a client that closes its half behind its question gets the answer', async () => {
+test('a client that half-closes after its request gets the cached response', async () => {
   const asking = await client();
   await asking.ask('/v1/kv/a?raw');
   asking.socket.end(questionOf('/v1/kv/a?raw'));
   expect(bodyOf(await asking.answer())).toBe('one');
 });
 
-test('the second question of a connection is answered from memory, too', async () => {
+test('the second request of a connection can be served from the cache', async () => {
   const [one, other] = [new Client(harness), new Client(harness)];
   clients.push(one, other);
   for (const asking of [one, other]) await asking.ask('/v1/kv/warm');
@@ -183,7 +183,7 @@ test('the second question of a connection is answered from memory, too', async (
 test.each([
   ['the body', 'PUT /v1/kv/b HTTP/1.1\r\nHost: h\r\nContent-Length: 38\r\n\r\n'],
   ['a header', 'GET /v1/kv/none HTTP/1.1\r\nHost: h\r\nX: '],
-])('a known question is none as %s of a request that has begun with the first one', async (_, begun) => {
+])('cached request bytes are not served when they are %s of an unfinished request', async (_, begun) => {
   const known = questionOf('/v1/kv/a?raw');
   await (await client()).ask('/v1/kv/a?raw');
   const asking = new Client(harness);
@@ -194,7 +194,7 @@ test.each([
   expect(bodyOf(await asking.answer())).not.toBe('one');
 });
 
-test('a client that leaves out a space may send as much of its second question with the first', async () => {
+test('an omitted space that hides one byte of the next request does not break parsing', async () => {
   const asking = new Client(harness);
   clients.push(asking);
   asking.send(`${questionOf('/v1/kv/a?raw').replace(': ', ':')}G`);
@@ -203,7 +203,7 @@ test('a client that leaves out a space may send as much of its second question w
   expect(await asking.answer()).toMatch(/^HTTP\/1\.1 404 /);
 });
 
-test('one client too many is told so, whatever is remembered', async () => {
+test('a client over the connection limit gets a 429 even for a cached response', async () => {
   const few = await started({ maxConnsPerClient: 2 });
   for (let count = 0; count < 2; count++) await (await client(few)).ask('/v1/kv/a');
   const third = new Client(few);
@@ -211,7 +211,7 @@ test('one client too many is told so, whatever is remembered', async () => {
   expect(await third.ask('/v1/kv/a')).toMatch(/^HTTP\/1\.1 429 /);
 });
 
-test('no more than a few thousand answers are kept', () => {
+test('the cache holds at most 4,096 responses', () => {
   const answers = new RememberedAnswers({
     validity,
     clock: harness.clock,

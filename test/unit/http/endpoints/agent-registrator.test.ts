@@ -1,4 +1,4 @@
-// What the API tells of the registration of containers: whose settings, what became of each, and when that changes.
+// Tests `/v1/agent/registrator`: settings, per-container results and blocking.
 import { afterEach, expect, test } from 'vitest';
 import type { AgentAcl, RegistratorDoor } from '../../../../src/http/index.ts';
 import { EngineError } from '../../../../src/interfaces/index.ts';
@@ -8,7 +8,7 @@ import { type Reply, start, stopAll } from '../harness.ts';
 
 afterEach(stopAll);
 
-/** A registrator that knows these containers. */
+/** Creates a fake registrator with these containers. */
 function registrator(endpoint: string, names: readonly string[]) {
   let wake: () => void = () => undefined;
   const state = { index: 3, error: undefined as EngineError | undefined };
@@ -41,7 +41,7 @@ function door(...engines: readonly Registrator[]): RegistratorDoor {
   return { settings: { internal: true } as RegistratorDoor['settings'], hostAddress, engines };
 }
 
-test('settings, address and the containers of every engine; one container by its name', async () => {
+test("returns the settings, the host address and every engine's containers, or one container by name", async () => {
   const [docker, podman] = [registrator('unix:///docker', ['web']), registrator('unix:///podman', ['db'])];
   const { get } = await start({}, {}, { registrator: door(docker.self, podman.self) });
   const all = await get('/v1/agent/registrator');
@@ -59,7 +59,7 @@ test('settings, address and the containers of every engine; one container by its
   expect(await get('/v1/agent/registrator/nobody')).toMatchObject({ status: 404, body: 'No such container: nobody' });
 });
 
-test('an engine that is away does not hide the others', async () => {
+test('an unreachable engine does not hide the others', async () => {
   const [docker, podman] = [registrator('unix:///docker', ['web']), registrator('unix:///podman', ['db'])];
   docker.fail(new EngineError('no Docker engine at unix:///docker', undefined));
   const { get } = await start({}, {}, { registrator: door(docker.self, podman.self) });
@@ -69,7 +69,7 @@ test('an engine that is away does not hide the others', async () => {
   ]);
 });
 
-test('with the present index it waits until any engine has news, or until the time is over', async () => {
+test('a request with the current index blocks until an engine changes or the wait time expires', async () => {
   const [docker, podman] = [registrator('unix:///docker', ['web']), registrator('unix:///podman', ['db'])];
   const { get, clock } = await start({}, {}, { registrator: door(docker.self, podman.self) });
   const index = (await get('/v1/agent/registrator')).headers['X-Consul-Index'];
@@ -81,7 +81,7 @@ test('with the present index it waits until any engine has news, or until the ti
     const timers = clock.pendingTimers;
     answered = false;
     const answer = get(path).finally(() => (answered = true));
-    // The request comes in real time; once it waits, only the virtual clock ends it.
+    // The request arrives in real time. Once it blocks, only the virtual clock can time it out.
     await waitUntil('the request to wait', () => clock.pendingTimers > timers);
     return { answer };
   };
@@ -96,7 +96,7 @@ test('with the present index it waits until any engine has news, or until the ti
   expect((await quiet.answer).headers['X-Consul-Index']).toBe('7');
 });
 
-test('takes agent:read', async () => {
+test('requires agent:read', async () => {
   const allowed = new Set<string>();
   const acl = {
     enabled: true,

@@ -1,4 +1,4 @@
-// What happened on a host, for pages and scripts: narrowed, waited for, and only for those who may read the agent.
+// Tests `/v1/agent/timeline`: filtering, blocking and authorization.
 import { afterEach, expect, test } from 'vitest';
 import type { AgentAcl, TimelineDoor } from '../../../../src/http/index.ts';
 import { Changes } from '../../../../src/lib/index.ts';
@@ -22,7 +22,7 @@ function timeline() {
   return { door, changes, asked };
 }
 
-test('tells what happened since then to that container', async () => {
+test('filters events by time and container', async () => {
   const { door, asked } = timeline();
   const { get } = await start({}, {}, { timeline: door });
   const { status, body } = await get('/v1/agent/timeline?container=web&since=1000');
@@ -31,7 +31,7 @@ test('tells what happened since then to that container', async () => {
   expect((await get('/v1/agent/timeline?since=yesterday')).status).toBe(400);
 });
 
-test('a client that knows the present waits for the next event', async () => {
+test('a request with the current index blocks until the next event', async () => {
   const { door, changes } = timeline();
   const { get } = await start({}, {}, { timeline: door });
   const index = (await get('/v1/agent/timeline')).headers['X-Consul-Index']!;
@@ -42,7 +42,7 @@ test('a client that knows the present waits for the next event', async () => {
   expect(Number((await next).headers['X-Consul-Index'])).toBeGreaterThan(Number(index));
 });
 
-test('takes the right to read the agent', async () => {
+test('requires agent:read', async () => {
   const { door } = timeline();
   const acl = {
     enabled: true,

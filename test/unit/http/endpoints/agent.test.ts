@@ -46,8 +46,8 @@ function withService(harness: Harness, ...checks: HealthCheck[]): void {
 
 const anonymous = { token: '', authorizer: null };
 
-describe('registering', () => {
-  test('a body becomes a definition: any case, aliases, durations as text or nanoseconds', async () => {
+describe('registration', () => {
+  test('decodes a definition with any letter case, aliases, and durations as text or nanoseconds', async () => {
     const { put, asked } = await start();
     const got = await put('/v1/agent/service/register?replace-existing-checks=true&token=t', {
       nAmE: 'web',
@@ -106,7 +106,7 @@ describe('registering', () => {
     ['null', 'Missing service name'],
     ['{"Name":"x","Checks":[{}]}', 'Invalid check: TTL must be > 0 for TTL checks'],
     ['{"Name":"x","Address":"::"}', 'Invalid service address'],
-  ])('the body %j is refused', async (body, message) => {
+  ])('the body %j is rejected', async (body, message) => {
     const { put, asked } = await start();
     expect(await put('/v1/agent/service/register', body)).toMatchObject({ status: 400, body: message });
     expect(asked).toEqual([]);
@@ -118,14 +118,14 @@ describe('registering', () => {
     ['{"Port":"80"}', 'string'],
     ['{"Port":1.5}', 'number 1.5'],
     ['{"Tags":true}', 'bool'],
-  ])('the body %s holds a value of the wrong type', async (body, kind) => {
+  ])('the body %s is rejected for a value of the wrong type', async (body, kind) => {
     const { put } = await start();
     const got = await put('/v1/agent/service/register', body);
     expect(got.status).toBe(400);
     expect(got.body.startsWith(`Request decode failed: json: cannot unmarshal ${kind} into Go `)).toBe(true);
   });
 
-  test('a check of its own is named by ID, trailing text is not read', async () => {
+  test('a standalone check is identified by ID, and trailing text is ignored', async () => {
     const { put, asked } = await start();
     await put('/v1/agent/check/register', '{"ID":"i","Name":"n","Args":["true"],"Interval":"10s"} and so on');
     expect(asked).toEqual([
@@ -138,7 +138,7 @@ describe('registering', () => {
   });
 });
 
-describe('changes', () => {
+describe('updates', () => {
   test.each<[string, unknown, unknown[]]>([
     ['/v1/agent/service/deregister/a%2Fb', '', ['deregisterService', 'a/b', anonymous]],
     ['/v1/agent/check/deregister/c', '', ['deregisterCheck', 'c', anonymous]],
@@ -170,13 +170,13 @@ describe('changes', () => {
     ['/v1/agent/service/maintenance/web', 400, 'Missing value for enable'],
     ['/v1/agent/maintenance?enable=maybe', 400, 'Invalid value for enable: "maybe"'],
     ['/v1/agent/token/default', 401, 'ACL support disabled'],
-  ])('PUT %s is refused', async (path, status, body) => {
+  ])('PUT %s is rejected', async (path, status, body) => {
     const { put, asked } = await start();
     expect(await put(path)).toMatchObject({ status, body });
     expect(asked).toEqual([]);
   });
 
-  test('a status nobody knows is refused', async () => {
+  test('an unknown check status is rejected', async () => {
     const { put } = await start();
     expect(await put('/v1/agent/check/update/c', { Status: 'happy' })).toMatchObject({
       status: 400,
@@ -184,7 +184,7 @@ describe('changes', () => {
     });
   });
 
-  test('bearer tokens count after the header and the parameter', async () => {
+  test('the token parameter takes precedence over the header, and the header over a bearer token', async () => {
     const { send, asked } = await start();
     const body = '{"Name":"c","TTL":"1s"}';
     const bearer = { Authorization: 'bEaReR  b rest' };
@@ -201,7 +201,7 @@ describe('changes', () => {
   });
 });
 
-describe('reading', () => {
+describe('reads', () => {
   test('services have no indexes, and lists and maps are never null', async () => {
     const harness = await start();
     withService(harness);
@@ -217,7 +217,7 @@ describe('reading', () => {
     });
   });
 
-  test('a list shows a change at once', async () => {
+  test('lists reflect a change immediately', async () => {
     const harness = await start();
     withService(harness, check());
     expect((await harness.get('/v1/agent/services')).body).toContain('"Port":80');
@@ -229,7 +229,7 @@ describe('reading', () => {
     expect((await harness.get('/v1/agent/checks')).body).toContain('"Status":"critical"');
   });
 
-  test('an unknown selector over checks fails only where there is a check', async () => {
+  test('an unknown selector fails only if there is a check to evaluate', async () => {
     const harness = await start();
     expect(await harness.get('/v1/agent/checks?filter=Nope==1')).toMatchObject({ status: 200, body: '{}' });
     withService(harness, check());
@@ -243,7 +243,7 @@ describe('reading', () => {
     });
   });
 
-  test('pretty is asked for, or the default', async () => {
+  test('JSON is indented with ?pretty or the pretty option', async () => {
     const compact = await start();
     expect((await compact.get('/v1/agent/services?pretty')).body).toBe('{}\n');
     const pretty = await start({}, { pretty: true });
@@ -251,7 +251,7 @@ describe('reading', () => {
     expect((await pretty.get('/v1/agent/services')).body).toMatch(/^\{\n {4}"web-1": \{\n {8}"ID": /);
   });
 
-  test('one service is known by a hash that follows its content', async () => {
+  test("a service's hash changes only with its content", async () => {
     const harness = await start();
     withService(harness);
     const first = await harness.get('/v1/agent/service/web-1');
@@ -267,7 +267,7 @@ describe('reading', () => {
     expect(await harness.get('/v1/agent/service/x?wait=abc')).toMatchObject({ status: 400, body: 'Invalid wait time' });
   });
 
-  describe('with the hash of the present content, it waits', () => {
+  describe('a request with the current hash blocks', () => {
     async function waiting(): Promise<{ harness: Harness; hash: string; answer: ReturnType<Harness['get']> }> {
       const harness = await start();
       withService(harness);
@@ -277,7 +277,7 @@ describe('reading', () => {
       return { harness, hash, answer };
     }
 
-    test('for a change', async () => {
+    test('until the service changes', async () => {
       const { harness, hash, answer } = await waiting();
       harness.changed();
       expect(harness.clock.pendingTimers).toBe(1);
@@ -287,14 +287,14 @@ describe('reading', () => {
       expect(harness.clock.pendingTimers).toBe(0);
     });
 
-    test('for the end of the service', async () => {
+    test('until the service is deregistered', async () => {
       const { harness, answer } = await waiting();
       harness.services.clear();
       harness.changed();
       expect(await answer).toMatchObject({ status: 404, body: 'unknown service ID: web-1' });
     });
 
-    test('not longer than asked, and a sixteenth', async () => {
+    test('for at most the wait time plus 1/16', async () => {
       const { harness, hash, answer } = await waiting();
       await harness.clock.advance(9_999);
       expect(harness.clock.pendingTimers).toBe(1);
@@ -303,7 +303,7 @@ describe('reading', () => {
     });
   });
 
-  test('members of a segment or of the WAN that are not there', async () => {
+  test('members requests for unsupported segments or a missing WAN pool match Consul', async () => {
     const { get } = await start({}, {}, { members: () => [], isServer: false });
     expect(await get('/v1/agent/members?segment=_all')).toMatchObject({ status: 200, body: '[]' });
     expect(await get('/v1/agent/members?wan=1')).toMatchObject({ status: 200, body: 'null' });
@@ -320,7 +320,7 @@ describe('reading', () => {
     });
   });
 
-  test('metrics are JSON unless Prometheus is asked for', async () => {
+  test('metrics are JSON unless the Prometheus format is requested', async () => {
     let lines: string | null = null;
     const { get } = await start(
       {},
@@ -338,7 +338,7 @@ describe('reading', () => {
     expect((await get('/v1/agent/metrics', { Accept: 'text/plain' })).body).toBe('{"Timestamp":"t"}');
   });
 
-  test('every interval of the metrics that ends is a line of the stream, until its reader goes', async () => {
+  test('the metrics stream has one line per interval until the client disconnects', async () => {
     const listeners = new Set<(interval: never) => void>();
     const { port, get } = await listen(
       {},
@@ -356,11 +356,11 @@ describe('reading', () => {
     const received = await receiveUntil(port, request, '"t2"}\n');
     expect(received).toContain('{"Timestamp":"t1"}\n');
     await vi.waitFor(() => expect(listeners.size).toBe(0));
-    // Clients of 1.8 get the answer of 1.8.
+    // Consul 1.8 clients get a 404, as from Consul 1.8.
     expect(await get('/v1/agent/metrics/stream')).toMatchObject({ status: 404, body: '' });
   });
 
-  test('the monitor sends its headers at once and lines as they come', async () => {
+  test('the monitor sends its headers immediately and then streams lines', async () => {
     let options: unknown;
     const { port, get } = await listen(
       {},
@@ -388,7 +388,7 @@ describe('reading', () => {
     });
   });
 
-  test('the host is described', async () => {
+  test('/v1/agent/host describes the host', async () => {
     const { get } = await start();
     const host = JSON.parse((await get('/v1/agent/host')).body) as Record<string, Record<string, unknown>>;
     expect(Object.keys(host)).toEqual(['Memory', 'CPU', 'Host', 'Disk', 'CollectionTime', 'Errors']);
@@ -420,7 +420,7 @@ describe('health of a local service', () => {
     expect(JSON.parse(got.body)).toMatchObject({ AggregatedStatus: word, Service: { ID: 'web-1' } });
   });
 
-  test('the worst instance of a name counts', async () => {
+  test('the worst instance determines the status of a service name', async () => {
     const harness = await start();
     withService(harness, check(), check({ CheckID: 'c2', ServiceID: 'web-2', Status: 'warning' }));
     harness.services.set('web-2', service({ ID: 'web-2' }));
@@ -429,7 +429,7 @@ describe('health of a local service', () => {
     expect((JSON.parse(got.body) as unknown[]).length).toBe(2);
   });
 
-  test('a name that no header can hold', async () => {
+  test('a non-ASCII ID is encoded as UTF-8 in the reason header', async () => {
     const { get } = await start();
     const got = await get('/v1/agent/health/service/id/%E5%90%8D');
     expect([got.status, got.headers['X-Consul-Reason']]).toEqual([
@@ -438,7 +438,7 @@ describe('health of a local service', () => {
     ]);
   });
 
-  test('what is not there', async () => {
+  test("unknown and missing services get Consul's error responses", async () => {
     const { get } = await start();
     const path = '/v1/agent/health/service';
     expect(await get(`${path}/id/none`)).toMatchObject({

@@ -1,4 +1,4 @@
-// Catalog, health and KV: what is asked of the servers, and how records are shown.
+// Tests the RPCs and response formats of the catalog, health and KV endpoints.
 import { afterEach, describe, expect, test } from 'vitest';
 import {
   type CheckServiceNode,
@@ -66,7 +66,7 @@ const entryJson =
   '"ServiceID":"web","ServiceName":"web","ServiceTags":[],"Type":"http",' +
   '"Definition":{"Interval":"10s","HTTP":"http://x/","TTL":5000000000},"CreateIndex":5,"ModifyIndex":6}]}';
 
-describe('parameters of reads', () => {
+describe('read parameters', () => {
   test.each<[string, object]>([
     ['', { Datacenter: 'dc1' }],
     ['?dc=dc2&token=t', { Datacenter: 'dc2', Token: 't' }],
@@ -99,7 +99,7 @@ describe('parameters of reads', () => {
     ['index=-1', 'Invalid index'],
     ['index=18446744073709551616', 'Invalid index'],
     [`index=${'9'.repeat(1000)}`, 'Invalid index'],
-  ])('?%s is refused', async (query, message) => {
+  ])('?%s is rejected', async (query, message) => {
     const { get, calls } = await start();
     for (const path of ['/v1/catalog/nodes', '/v1/kv/x', '/v1/health/node/n', '/v1/status/leader']) {
       const got = await get(`${path}?${query}`);
@@ -108,15 +108,18 @@ describe('parameters of reads', () => {
     expect(calls).toEqual([]);
   });
 
-  test.each(['max-age=abc', 'max-age=-1', 'must-revalidate, stale-if-error=x'])('Cache-Control: %s', async (value) => {
-    const { get } = await start();
-    expect(await get('/v1/kv/x', { 'Cache-Control': value })).toMatchObject({
-      status: 400,
-      body: 'Invalid Cache-Control header.',
-    });
-  });
+  test.each(['max-age=abc', 'max-age=-1', 'must-revalidate, stale-if-error=x'])(
+    'Cache-Control: %s is rejected',
+    async (value) => {
+      const { get } = await start();
+      expect(await get('/v1/kv/x', { 'Cache-Control': value })).toMatchObject({
+        status: 400,
+        body: 'Invalid Cache-Control header.',
+      });
+    },
+  );
 
-  test('namespaces are refused, except where nobody looks', async () => {
+  test('namespaces are rejected, except by endpoints that ignore them', async () => {
     const { get } = await start({ 'Catalog.ListNodes': () => ({ ...meta, Nodes: [] }) });
     const hint = 'Namespaces are a Consul Enterprise feature';
     expect(await get('/v1/catalog/services?ns=x')).toMatchObject({
@@ -133,7 +136,7 @@ describe('parameters of reads', () => {
     expect((await get('/v1/agent/service/x?stale&consistent')).body).toBe('unknown service ID: x');
   });
 
-  test('an answer too stale is asked for once more, from the leader', async () => {
+  test('a result that is too stale is read again from the leader', async () => {
     const { get, calls } = await start({
       'Catalog.ListNodes': (request: { AllowStale?: boolean }) => ({
         ...meta,
@@ -151,7 +154,7 @@ describe('parameters of reads', () => {
     });
   });
 
-  test('discovery_max_stale makes catalog and health reads stale unless they say otherwise', async () => {
+  test('discovery_max_stale makes catalog and health reads stale by default', async () => {
     const { get, calls } = await start(
       { 'Catalog.ListNodes': () => ({ ...meta, Nodes: [] }), 'KVS.Get': () => ({ ...meta, Entries: null }) },
       { discoveryMaxStaleMs: 5000 },
@@ -166,7 +169,7 @@ describe('parameters of reads', () => {
 describe('health/service', () => {
   const call = { 'Health.ServiceNodes': () => ({ ...meta, Nodes: [entry('passing')] }) };
 
-  test('shows instances in the fields and the order of the recorded answers', async () => {
+  test("instances have the same fields and field order as in Consul's responses", async () => {
     const { get } = await start(call);
     const got = await get('/v1/health/service/web');
     expect(got.body).toBe(`[${entryJson}]`);
@@ -182,7 +185,7 @@ describe('health/service', () => {
     );
   });
 
-  test('asks for tags, kinds and nothing twice', async () => {
+  test('tags and kinds are passed in one RPC per request', async () => {
     const { get, calls } = await start(call);
     await get('/v1/health/service/web?tag=a&tag=');
     await get('/v1/health/connect/web');
@@ -194,7 +197,7 @@ describe('health/service', () => {
     ]);
   });
 
-  test('passing leaves out instances with any other check', async () => {
+  test('?passing omits instances with a check that is not passing', async () => {
     const list = [entry('passing'), entry('warning'), { ...entry('passing'), Checks: [] }];
     const { get } = await start({ 'Health.ServiceNodes': () => ({ ...meta, Nodes: list }) });
     const count = async (query: string): Promise<number> =>
@@ -209,7 +212,7 @@ describe('health/service', () => {
     });
   });
 
-  test('a cached read is told apart, if the cache is in use', async () => {
+  test('a cached read has an X-Cache header if the agent cache is enabled', async () => {
     const { get, server } = await start(call);
     expect((await get('/v1/health/service/web?cached')).headers['X-Cache']).toBe('MISS');
     expect((await get('/v1/health/service/web')).headers['X-Cache']).toBeUndefined();
@@ -232,7 +235,7 @@ describe('health/service', () => {
     ['/v1/catalog/node-services/', 'Missing node name'],
     ['/v1/internal/ui/node/', 'Missing node name'],
     ['/v1/kv/', 'Missing key name'],
-  ])('%s lacks its name', async (path, message) => {
+  ])('%s without a name is rejected', async (path, message) => {
     const { get } = await start();
     expect(await get(path)).toMatchObject({ status: 400, body: message });
   });
@@ -284,7 +287,7 @@ describe('catalog', () => {
     });
   });
 
-  test('a deregistration names its datacenter itself, an address is tolerated', async () => {
+  test('a deregistration takes its datacenter from the body and ignores an address', async () => {
     const { put, calls } = await start({ 'Catalog.Deregister': () => null });
     await put('/v1/catalog/deregister', { Node: 'n', ServiceID: 's', Address: 'x', Datacenter: 'dc2' });
     expect(calls[0]!.request).toEqual({ Datacenter: 'dc2', Node: 'n', ServiceID: 's' });
@@ -295,7 +298,7 @@ describe('catalog', () => {
     ['{"Node":"x","Bogus":1}', 'json: unknown field "Bogus"'],
     ['{"Namespace":"t"}', 'json: unknown field "Namespace" - Namespaces are a Consul Enterprise feature'],
     ['{"Check":{"Definition":{"Interval":"abc"}}}', 'time: invalid duration "abc"'],
-  ])('the body %s is refused', async (body, message) => {
+  ])('the body %s is rejected', async (body, message) => {
     const { put } = await start();
     expect(await put('/v1/catalog/register', body)).toMatchObject({
       status: 400,
@@ -303,7 +306,7 @@ describe('catalog', () => {
     });
   });
 
-  test('what is known of one node', async () => {
+  test("node endpoints return the node's services, or null for an unknown node", async () => {
     const services = new Map([['web', entry('passing').Service]]);
     const { get } = await start({
       'Catalog.NodeServices': (request: { Node: string }) => ({
@@ -317,7 +320,7 @@ describe('catalog', () => {
     expect((await get('/v1/catalog/node-services/n2')).body).toBe('{"Node":null,"Services":null}');
   });
 
-  test('services come in order of their names, whatever filter is given', async () => {
+  test('services are sorted by name, and a filter is ignored', async () => {
     const { get, calls } = await start({
       'Catalog.ListServices': () => ({
         ...meta,
@@ -331,7 +334,7 @@ describe('catalog', () => {
     expect(calls[0]!.request).toEqual({ Datacenter: 'dc1' });
   });
 
-  test('the UI gets an old answer rather than none', async () => {
+  test('UI endpoints fall back to a stale read without a leader', async () => {
     const { get, calls } = await start({
       'Internal.NodeDump': (request: { AllowStale?: boolean }) => {
         if (request.AllowStale !== true) throw new Error('rpc error making call: No cluster leader');
@@ -357,14 +360,14 @@ describe('kv', () => {
     ...parts,
   });
 
-  test('an entry keeps 64 bits of flags, and its value in base64', async () => {
+  test('an entry has 64-bit flags and a base64 value', async () => {
     const { get } = await start({ 'KVS.Get': () => ({ ...meta, Entries: [stored()] }) });
     expect((await get('/v1/kv/a')).body).toBe(
       '[{"LockIndex":0,"Key":"a","Flags":18446744073709551615,"Value":"aGk=","CreateIndex":5,"ModifyIndex":6}]',
     );
   });
 
-  test('an empty value is null, a session is shown, the key is UTF-8', async () => {
+  test('an empty value is null, the session is included, and the key is UTF-8', async () => {
     const entries = [stored({ Value: new Uint8Array(), Session: 's', Key: '\u00c3\u00bc\u00ff' })];
     const { get } = await start({ 'KVS.List': () => ({ ...meta, Entries: entries }) });
     expect(JSON.parse((await get('/v1/kv/?recurse')).body)).toMatchObject([
@@ -372,7 +375,7 @@ describe('kv', () => {
     ]);
   });
 
-  test('a raw value comes as it is', async () => {
+  test('?raw returns the value unchanged', async () => {
     const { get } = await start({
       'KVS.Get': () => ({ ...meta, Entries: [stored({ Value: Uint8Array.of(0, 255) })] }),
     });
@@ -390,7 +393,7 @@ describe('kv', () => {
     ['/v1/kv/gr%C3%BC', 'gr\u00c3\u00bc'],
     ['/v1/kv/folder/', 'folder/'],
     ['/v1/kv/100%25', '100%'],
-  ])('the key of %s is bytes', async (path, Key) => {
+  ])('the key of %s is decoded as bytes', async (path, Key) => {
     const { get, calls } = await start({ 'KVS.Get': () => ({ ...meta, Entries: [] }) });
     const got = await get(path);
     expect([got.status, got.body, got.headers['X-Consul-Index']]).toEqual([404, '', '7']);
@@ -402,13 +405,13 @@ describe('kv', () => {
     ['p?keys&separator=/&seperator=-', 'p', '/', 200, '["a"]'],
     ['p?keys&seperator=-', 'p', '-', 200, '["a"]'],
     ['p?recurse&keys', 'p', '', 200, '["a"]'],
-  ])('names under %s', async (path, Prefix, Seperator, status, body) => {
+  ])('lists keys for %s', async (path, Prefix, Seperator, status, body) => {
     const { get, calls } = await start({ 'KVS.ListKeys': () => ({ ...meta, Keys: ['a'] }) });
     expect(await get(`/v1/kv/${path}`)).toMatchObject({ status, body });
     expect(calls[0]!.request).toEqual({ Datacenter: 'dc1', Prefix, Seperator });
   });
 
-  test('no names: 404 below a prefix, an empty list at the top', async () => {
+  test('an empty key list is a 404 below a prefix and [] at the root', async () => {
     const { get } = await start({ 'KVS.ListKeys': () => ({ ...meta, Keys: null }) });
     expect(await get('/v1/kv/?keys')).toMatchObject({ status: 200, body: '[]' });
     expect(await get('/v1/kv/p?keys')).toMatchObject({ status: 404, body: '' });
@@ -458,7 +461,7 @@ describe('kv', () => {
       500,
       'strconv.ParseUint: parsing "18446744073709551616": value out of range',
     ],
-  ])('%s a%s is refused', async (method, query, status, body) => {
+  ])('%s a%s is rejected', async (method, query, status, body) => {
     const { send, calls } = await start();
     expect(await send(method, `/v1/kv/a${query}`, { body: method === 'PUT' ? 'v' : '' })).toMatchObject({
       status,

@@ -1,4 +1,4 @@
-// The state of all datacenters in one answer, whoever of them is silent, and whatever their servers run.
+// Tests `/v1/internal/ui/datacenters` with Portolan, Consul and unresponsive datacenters.
 import { afterEach, expect, test } from 'vitest';
 import { CallError } from '../../../../src/model/index.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
@@ -15,7 +15,7 @@ const server = (Node: string, Status = 'passing') => ({
 const copies = [{ What: 'roles', LastSuccess: '2026-03-01T11:58:00Z', Error: '' }];
 const acl = { Enabled: true, SourceDatacenter: 'main', ReplicationType: 'policies' };
 
-test('tells of each who leads, and what it has of the primary', async () => {
+test('reports the leader and replication status of each datacenter', async () => {
   const { get, calls, clock } = await start({
     'Catalog.ListDatacenters': () => ['main', 'branch', 'consul', 'gone', 'silent'],
     'Status.Leader': ({ Datacenter }, signal) => {
@@ -34,7 +34,7 @@ test('tells of each who leads, and what it has of the primary', async () => {
     'ACL.ReplicationStatus': () => ({ ...acl, LastSuccess: '2026-03-01T11:58:00Z', LastError: '2026-03-01T11:59:00Z' }),
   });
   const answer = get(path, { 'x-consul-token': 'secret' });
-  await waitUntil('only the silent one to be waited for', () => clock.pendingTimers === 1);
+  await waitUntil('only the unresponsive datacenter to be pending', () => clock.pendingTimers === 1);
   await clock.advance(2_000);
   const { status, body } = await answer;
   expect(status).toBe(200);

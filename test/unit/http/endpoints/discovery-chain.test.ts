@@ -1,4 +1,4 @@
-// `/v1/discovery-chain/`: what a request may set aside is read as freely as config entries are.
+// Tests that `/v1/discovery-chain/` decodes overrides as loosely as config entries.
 import { afterEach, expect, test } from 'vitest';
 import { meta, start, stopAll } from '../harness.ts';
 
@@ -29,7 +29,7 @@ test.each([
     { override_connect_timeout: '5s', override_mesh_gateway: { mode: 'local' } },
     { OverrideConnectTimeout: 5e9, OverrideMeshGateway: { Mode: 'local' } },
   ],
-])('%j', async (body, overrides) => {
+])('the overrides %j are accepted', async (body, overrides) => {
   const { send, calls } = await start({ 'DiscoveryChain.Get': () => chain });
   const reply = await send('POST', '/v1/discovery-chain/web', { body: JSON.stringify(body) });
   expect(reply.status).toBe(200);
@@ -48,7 +48,7 @@ test.each([
     `1 error(s) decoding:\n\n* error decoding 'OverrideConnectTimeout': time: invalid duration "x"`,
   ],
   ['{"OverrideMeshGateway":"x"}', "1 error(s) decoding:\n\n* 'OverrideMeshGateway' expected a map, got 'string'"],
-])('%s is refused', async (body, problem) => {
+])('%s is rejected', async (body, problem) => {
   const { send } = await start();
   const reply = await send('POST', '/v1/discovery-chain/web', { body });
   expect([reply.status, reply.body]).toEqual([400, `Bad request: Request decoding failed: ${problem}`]);

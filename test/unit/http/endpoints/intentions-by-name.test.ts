@@ -1,5 +1,5 @@
-// Intentions as clients for newer versions write and read them: by the names of both ends, and as config entries. All
-// doors lead to the same records.
+// Tests the intention APIs of newer Consul versions: by source and destination, and as config entries. All APIs share
+// the same records.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { CallName } from '../../../../src/model/index.ts';
 import { type Single, singleServer } from '../../server/single.ts';
@@ -24,7 +24,7 @@ beforeEach(async () => {
 afterEach(stopAll);
 
 const exact = '/v1/connect/intentions/exact?source=web&destination=db';
-/** What the Go library of newer versions sends: it writes all fields that it does not leave out when empty. */
+/** The body that the Go client of newer Consul versions sends, with all fields that lack `omitempty`. */
 const goIntention = {
   SourceNS: '',
   SourceName: 'web',
@@ -46,8 +46,8 @@ const stored = () => {
 };
 const read = async (path: string): Promise<unknown> => JSON.parse((await http.get(path)).body);
 
-describe('by the names of both ends', () => {
-  test('one is made, changed, read and deleted', async () => {
+describe('intentions by source and destination', () => {
+  test('an intention can be created, updated, read and deleted', async () => {
     expect(await http.get(exact)).toMatchObject({ status: 404, body: 'Intention not found' });
     expect(await http.put(exact, goIntention)).toMatchObject({ status: 200, body: 'true' });
     const made = await read(exact);
@@ -63,12 +63,12 @@ describe('by the names of both ends', () => {
     expect(stored()).toEqual([]);
   });
 
-  test('the names in the path count, not those in the body', async () => {
+  test('the names in the URL override those in the body', async () => {
     await http.put(exact, { SourceName: 'x', DestinationName: 'y', Action: 'allow', ID: 'z' });
     expect(stored()).toEqual(['web allow db']);
   });
 
-  test.each(['', '?source=web', '?source=web&destination='])('both names are needed: "%s"', async (query) => {
+  test.each(['', '?source=web', '?source=web&destination='])('both names are required: "%s"', async (query) => {
     for (const method of ['GET', 'PUT', 'DELETE']) {
       const answer = await http.send(method, `/v1/connect/intentions/exact${query}`, { body: '{}' });
       expect(answer.status).toBe(500);
@@ -77,7 +77,7 @@ describe('by the names of both ends', () => {
   });
 });
 
-describe('as the config entry service-intentions', () => {
+describe('intentions as service-intentions config entries', () => {
   const path = '/v1/config/service-intentions';
   const entry = {
     Kind: 'service-intentions',
@@ -88,14 +88,14 @@ describe('as the config entry service-intentions', () => {
     ],
   };
 
-  test('an entry comes back as it was written, and is what the intentions say', async () => {
+  test('an entry is stored as intentions and read back unchanged', async () => {
     expect((await http.put('/v1/config', entry)).body).toBe('true');
     expect(stored()).toEqual(['web allow db', '* deny db']);
     expect(await read(`${path}/db`)).toEqual({ ...entry, CreateIndex: 2, ModifyIndex: 3 });
     expect(await read(path)).toEqual([await read(`${path}/db`)]);
   });
 
-  test('intentions of the other doors are in it', async () => {
+  test('an entry includes intentions that were created through other APIs', async () => {
     await http.put(exact, goIntention);
     expect(await read(`${path}/db`)).toMatchObject({ Name: 'db', Sources: [{ Name: 'web', Action: 'allow' }] });
     await http.send('DELETE', exact);
@@ -104,7 +104,7 @@ describe('as the config entry service-intentions', () => {
     expect(await read(path)).toEqual([]);
   });
 
-  test('writing one again keeps what is the same and takes out what is missing', async () => {
+  test('rewriting an entry keeps unchanged intentions and deletes omitted ones', async () => {
     await http.put('/v1/config', entry);
     await http.put('/v1/connect/intentions/exact?source=web&destination=other', goIntention);
     const before = single.store.intentions.list().result.find(({ SourceName }) => SourceName === '*');
@@ -113,7 +113,7 @@ describe('as the config entry service-intentions', () => {
     expect(single.store.intentions.list().result).toContainEqual(before);
   });
 
-  test('everyone goes from the old rule to the new one in one step', async () => {
+  test('each source moves from its old rule to its new rule in one write', async () => {
     await http.put('/v1/config', {
       ...entry,
       Sources: [
@@ -137,7 +137,7 @@ describe('as the config entry service-intentions', () => {
     ]);
   });
 
-  test('metadata of an entry, and of single intentions, comes back and can be sent back', async () => {
+  test('metadata of entries and of single intentions survives a round trip', async () => {
     await http.put('/v1/config', { ...entry, Meta: { 'external-source': 'kubernetes' } });
     expect(await read(`${path}/db`)).toMatchObject({ Meta: { 'external-source': 'kubernetes' } });
     await http.put(exact, { ...goIntention, Meta: { owner: 'a' } });
@@ -147,7 +147,7 @@ describe('as the config entry service-intentions', () => {
     expect((await http.get(`${path}/db`)).body).toBe(mixed);
   });
 
-  test('one is deleted with all its intentions, and no others', async () => {
+  test('deleting an entry deletes only its own intentions', async () => {
     await http.put('/v1/config', entry);
     await http.put('/v1/config', { ...entry, Name: 'cache' });
     expect((await http.send('DELETE', `${path}/db`)).body).toBe('{}');
@@ -170,14 +170,14 @@ describe('as the config entry service-intentions', () => {
     ],
     [{ Sources: [{ Name: 'a', Permissions: [{ Action: 'allow', HTTP: { PathPrefix: '/' } }] }] }, 'Permissions: only'],
     [{ Sources: [{ Name: 'a', Peer: 'east', Action: 'deny' }] }, 'invalid config key "Sources[0].Peer"'],
-  ])('%j is refused and changes nothing', async (wrong, problem) => {
+  ])('%j is rejected and changes nothing', async (wrong, problem) => {
     await http.put('/v1/config', entry);
     const answer = await http.put('/v1/config', { ...entry, ...wrong });
     expect(answer).toMatchObject({ status: 400, body: expect.stringContaining(problem) as string });
     expect(stored()).toEqual(['web allow db', '* deny db']);
   });
 
-  test('comparing indexes is refused, for there is none of the whole', async () => {
+  test('CAS is rejected because an entry has no single index', async () => {
     const answer = await http.put('/v1/config?cas=0', entry);
     expect(answer).toMatchObject({ status: 400, body: expect.stringContaining('"cas" is not possible') as string });
     expect(stored()).toEqual([]);
@@ -185,7 +185,7 @@ describe('as the config entry service-intentions', () => {
 });
 
 test.each(['mesh', 'exported-services', 'jwt-provider'])(
-  '%s is refused by its name; the log says more',
+  'the kind %s is rejected, and the log explains why',
   async (Kind) => {
     const answer = await http.put('/v1/config', { Kind, Name: 'x' });
     const refusal = `invalid config entry kind: ${Kind}`;

@@ -1,4 +1,4 @@
-// Lists that are made for one answer let others have their turn, as those of the catalog do.
+// Tests that uncached lists are encoded in time slices, like catalog lists.
 import { afterEach, describe, expect, test } from 'vitest';
 import { encodeGoJson } from '../../../../src/codec/index.ts';
 import { type CallName, emptyPolicy, emptyToken } from '../../../../src/model/index.ts';
@@ -27,7 +27,7 @@ const lists: readonly (readonly [path: string, CallName, field: string, record: 
   ['query/web/execute', 'PreparedQuery.Execute', 'Nodes', instance],
 ];
 
-describe.each([false, true])('written in turns, as it would be at once; pretty: %s', (pretty) => {
+describe.each([false, true])('time-sliced encoding equals single-pass encoding (pretty: %s)', (pretty) => {
   async function expectInTurns(
     path: string,
     replies: object,

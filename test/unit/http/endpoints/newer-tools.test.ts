@@ -1,4 +1,4 @@
-// What tools for newer versions ask for and 1.8.7 lacks: the answers as those versions document them.
+// Tests endpoints that Consul 1.8.7 lacks against the responses that newer versions document.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { emptyPolicy, emptyRole, emptyToken, type CallName } from '../../../../src/model/index.ts';
 import { type Single, singleServer } from '../../server/single.ts';
@@ -60,8 +60,8 @@ async function register(node: string, Service: string, parts: object = {}): Prom
   });
 }
 
-// The Go library of newer versions writes fields that it knows and 1.8 does not, always and empty.
-describe('what a current Go client sends', () => {
+// The Go client of newer Consul versions always sends fields that 1.8 lacks, with empty values.
+describe('requests from a current Go client', () => {
   const check = {
     ...{ Node: 'n1', CheckID: 'c1', Name: 'c', Status: 'passing', Notes: '', Output: '', ServiceID: 'web1' },
     ...{ ServiceName: '', ServiceTags: null, Type: '', ExposedPort: 0, CreateIndex: 0, ModifyIndex: 0 },
@@ -94,7 +94,7 @@ describe('what a current Go client sends', () => {
     ['PUT', '/v1/txn', [{ Check: { Verb: 'set', Check: check } }]],
     ['POST', '/v1/query', query(null)],
     ['PUT', '/v1/query/8f246b77-f3e1-ff88-5b48-8ec93abf3e05', query(null)],
-  ])('%s %s is taken', async (method, path, body) => {
+  ])('%s %s is accepted', async (method, path, body) => {
     const done = (): unknown => ({ Results: [], Errors: null });
     const { send, calls } = await start({
       'Catalog.Register': done,
@@ -105,7 +105,7 @@ describe('what a current Go client sends', () => {
     expect(calls).toHaveLength(1);
   });
 
-  test('failing over to places that it cannot know is refused, not forgotten', async () => {
+  test('unsupported failover targets are rejected instead of ignored', async () => {
     const { send, calls } = await start();
     const answer = await send('POST', '/v1/query', { body: JSON.stringify(query([{ Datacenter: 'dc2' }])) });
     expect([answer.status, answer.body]).toEqual([400, expect.stringContaining('Targets')]);
@@ -114,7 +114,7 @@ describe('what a current Go client sends', () => {
 });
 
 describe('usage', () => {
-  test('counts services, instances and nodes, also the server that counts', async () => {
+  test('counts services, instances and nodes, including the server itself', async () => {
     await register('a', 'web');
     await register('b', 'web', { Connect: { Native: true } });
     await register('b', 'web-proxy', { Kind: 'connect-proxy', Proxy: { DestinationServiceName: 'web' } });
@@ -135,7 +135,7 @@ describe('usage', () => {
     expect(await read('/v1/operator/usage?global')).toMatchObject({ Usage: { dc1: usage } });
   });
 
-  test('takes the right to see all that is counted', async () => {
+  test('requires permission to read everything that it counts', async () => {
     expect(await http.get('/v1/operator/usage')).toMatchObject({
       status: 403,
       body: 'Permission denied: Missing operator:read',
@@ -143,7 +143,7 @@ describe('usage', () => {
   });
 });
 
-test('the state of autopilot has the servers by ID', async () => {
+test('the autopilot state lists the servers by ID', async () => {
   const ID = '01000000-0000-4000-8000-000000000001';
   const server = {
     ID,
@@ -192,14 +192,14 @@ test('the state of autopilot has the servers by ID', async () => {
 test.each([
   ['', {}],
   ['?id=s2', { ID: 's2' }],
-])('leadership is handed over%s', async (query, asked) => {
+])('leadership is transferred%s', async (query, asked) => {
   http = await start({ 'Operator.TransferLeader': () => ({ Success: true }) });
   const answer = await http.send('POST', `/v1/operator/raft/transfer-leader${query}`);
   expect(answer).toMatchObject({ status: 200, body: '{"Success":true}' });
   expect(http.calls.map(({ request }) => request)).toEqual([{ Datacenter: 'dc1', ...asked }]);
 });
 
-test('an expanded token has the policies and roles behind it', async () => {
+test('an expanded token includes its policies and roles', async () => {
   const policy = (Name: string) =>
     single.call('ACL.PolicySet', { Token: master, Policy: { ...emptyPolicy, Name, Rules: 'operator = "read"' } });
   const [own, ofRole] = [await policy('own'), await policy('of-role')];
@@ -228,7 +228,7 @@ test.each([
   ['agent_recovery', 'agent_master'],
   ['dns', 'dns'],
   ['config_file_service_registration', 'config_file_service_registration'],
-])('the agent has a token %s', async (name, known) => {
+])('the agent token %s can be set', async (name, known) => {
   const answer = await http.send('PUT', `/v1/agent/token/${name}`, { headers: asMaster, body: '{"Token":"t"}' });
   expect(answer.status).toBe(200);
   expect(http.asked).toEqual([['setToken', known, 't']]);
@@ -258,42 +258,45 @@ describe('templated policies', () => {
     expect(all['builtin/dns']).toMatchObject({ Schema: '' });
   });
 
-  // What a current Go client sends: the field as Go spells it, null where no variable is needed.
+  // A current Go client capitalizes the field name, and sends null if there are no variables.
   test.each([
     ['builtin/service', '{"Name":"web"}', 'service:write', 'web'],
     ['builtin/node', '{"name":"n7"}', 'node:write', 'n7'],
     ['builtin/nomad-client', 'null', 'service:write', 'any'],
     ['builtin/nomad-server', '{}', 'service:write', 'any'],
-  ] as const)('%s previews a policy that can be stored and holds', async (name, body, right, about) => {
-    const answer = await preview(name, body);
-    expect(answer.status).toBe(200);
-    const policy = JSON.parse(answer.body) as { readonly Name: string; readonly Rules: string };
-    expect(policy.Name).toMatch(/^synthetic-policy-[0-9a-f]{32}$/);
-    const Policy = { ...emptyPolicy, Name: 'kept', Rules: policy.Rules };
-    const { ID } = await single.call('ACL.PolicySet', { Token: master, Policy });
-    const ACLToken = { ...emptyToken, Policies: [{ ID, Name: '' }] };
-    const { SecretID } = await single.call('ACL.TokenSet', { Token: master, Create: true, ACLToken });
-    const authorizer = await single.server.resolveToken(SecretID);
-    expect(authorizer?.may(right, about)).toBe(true);
-    expect(authorizer?.may('session:write', about)).toBe(false);
-  });
+  ] as const)(
+    'the preview of %s can be stored and grants the expected permissions',
+    async (name, body, right, about) => {
+      const answer = await preview(name, body);
+      expect(answer.status).toBe(200);
+      const policy = JSON.parse(answer.body) as { readonly Name: string; readonly Rules: string };
+      expect(policy.Name).toMatch(/^synthetic-policy-[0-9a-f]{32}$/);
+      const Policy = { ...emptyPolicy, Name: 'kept', Rules: policy.Rules };
+      const { ID } = await single.call('ACL.PolicySet', { Token: master, Policy });
+      const ACLToken = { ...emptyToken, Policies: [{ ID, Name: '' }] };
+      const { SecretID } = await single.call('ACL.TokenSet', { Token: master, Create: true, ACLToken });
+      const authorizer = await single.server.resolveToken(SecretID);
+      expect(authorizer?.may(right, about)).toBe(true);
+      expect(authorizer?.may('session:write', about)).toBe(false);
+    },
+  );
 
   test.each([
     ['builtin/unknown', '{}', 'Bad request: Invalid templated policy Name: builtin/unknown'],
     ['builtin/service', '{}', 'Bad request: Invalid name "" for builtin/service'],
     ['builtin/service', JSON.stringify({ name: 'a" { policy = "write" } acl = "write' }), 'Bad request: Invalid name'],
-  ])('refuses to preview %s of %s', async (name, body, reason) => {
+  ])('the preview of %s with %s is rejected', async (name, body, reason) => {
     const answer = await preview(name, body);
     expect([answer.status, answer.body]).toEqual([400, expect.stringContaining(reason)]);
   });
 
-  test('are for who may read rules', async () => {
+  test('require acl:read', async () => {
     for (const path of ['templated-policies', 'templated-policy/name/builtin/dns']) {
       expect((await http.get(`/v1/acl/${path}`)).status).toBe(403);
     }
   });
 });
 
-test.each(['/v1/peerings', '/v1/exported-services'])('%s: nothing is shared with other clusters', async (path) => {
+test.each(['/v1/peerings', '/v1/exported-services'])('%s returns an empty list', async (path) => {
   expect(await read(path)).toEqual([]);
 });

@@ -1,4 +1,4 @@
-// `/v1/session/`: what is asked of the servers for each form of request, and how sessions are shown.
+// Tests the RPCs and response formats of `/v1/session/`.
 import { afterEach, describe, expect, test } from 'vitest';
 import { CallError, type Session } from '../../../../src/model/index.ts';
 import { listen, meta, start, stopAll } from '../harness.ts';
@@ -23,7 +23,7 @@ const shown =
   String.raw`[{"ID":"${id}","Name":"\u003cx\u003e","Node":"n1","LockDelay":15000000000,"Behavior":"release","TTL":"",` +
   '"NodeChecks":["serfHealth"],"ServiceChecks":null,"CreateIndex":5,"ModifyIndex":5}]';
 
-describe('creating', () => {
+describe('creating a session', () => {
   const defaults = { Node: 'n1', LockDelay: 15e9, Behavior: 'release', NodeChecks: ['serfHealth'], Checks: null };
   test.each<[unknown, object]>([
     [undefined, {}],
@@ -56,7 +56,7 @@ describe('creating', () => {
     expect(calls[0]?.request).toEqual({ Datacenter: 'dc2', Op: 'create', Session: { ...defaults, ...expected } });
   });
 
-  test('a body without length is not looked at', async () => {
+  test('a body without Content-Length is ignored', async () => {
     const { send, calls } = await listen({ 'Session.Apply': () => id });
     await send('PUT', '/v1/session/create', { headers: { 'Transfer-Encoding': 'chunked' }, body: '{"Name":"x"}' });
     expect(calls[0]?.request).toMatchObject({ Session: defaults });
@@ -73,15 +73,15 @@ describe('creating', () => {
       'Request decode failed: json: cannot unmarshal number -1 into Go struct field CreateIndex of type uint64',
     ],
     ['{"TTL":5}', 400, 'Request decode failed: json: cannot unmarshal number into Go struct field TTL of type string'],
-  ])('%s is refused', async (body, status, text) => {
+  ])('%s is rejected', async (body, status, text) => {
     const { put } = await start();
     const reply = await put('/v1/session/create', body);
     expect([reply.status, reply.body]).toEqual([status, text]);
   });
 });
 
-describe('one session', () => {
-  test('is shown; the old form only where it says something of its own', async () => {
+describe('sessions', () => {
+  test('are listed with the legacy Checks field only if it is not empty', async () => {
     const Sessions = [session, { ...session, Checks: ['a'] }];
     const { get } = await start({ 'Session.List': () => ({ ...meta, Sessions }) });
     const reply = await get('/v1/session/list');
@@ -91,7 +91,7 @@ describe('one session', () => {
     );
   });
 
-  test('is asked for with its ID twice, blocking or not', async () => {
+  test('are read with the ID in both RPC fields, and the read can block', async () => {
     const { get, calls } = await start({ 'Session.Get': () => ({ ...meta, Sessions: null }) });
     const reply = await get(`/v1/session/info/${id}?index=5&wait=1s&token=t`);
     expect([reply.status, reply.body]).toEqual([200, '[]']);
@@ -106,19 +106,19 @@ describe('one session', () => {
     expect(calls[0]?.signal).toBeInstanceOf(AbortSignal);
   });
 
-  test('on a node', async () => {
+  test('are listed by node', async () => {
     const { get, calls } = await start({ 'Session.NodeSessions': () => ({ ...meta, Sessions: [session] }) });
     expect((await get('/v1/session/node/n%201')).body).toBe(shown);
     expect(calls[0]?.request).toEqual({ Datacenter: 'dc1', Node: 'n 1' });
   });
 
-  test('is destroyed', async () => {
+  test('are destroyed', async () => {
     const { put, calls } = await start({ 'Session.Apply': () => '' });
     expect((await put(`/v1/session/destroy/${id}`)).body).toBe('true');
     expect(calls[0]?.request).toEqual({ Datacenter: 'dc1', Op: 'destroy', Session: { ID: id } });
   });
 
-  test('is renewed, if it is there', async () => {
+  test('are renewed, or get a 404 if they do not exist', async () => {
     const { put, calls } = await start({
       'Session.Renew': ({ SessionID }: { SessionID: string }) => ({
         ...meta,
@@ -132,7 +132,7 @@ describe('one session', () => {
     expect([missing.status, missing.body]).toEqual([404, "Session id 'x' not found"]);
   });
 
-  test('a failed read carries the headers of an empty result, a failed write none', async () => {
+  test('a failed read has the headers of an empty result, and a failed write has none', async () => {
     const fail = (): never => {
       throw new CallError('failed session lookup');
     };
@@ -152,7 +152,7 @@ describe('one session', () => {
     ['PUT', '/v1/session/renew/', 'Missing session'],
     ['GET', '/v1/session/info/', 'Missing session'],
     ['GET', '/v1/session/node/', 'Missing node name'],
-  ])('%s %s without a name', async (method, path, text) => {
+  ])('%s %s without a name is rejected', async (method, path, text) => {
     const { send } = await start();
     const reply = await send(method, path);
     expect([reply.status, reply.body]).toEqual([400, text]);

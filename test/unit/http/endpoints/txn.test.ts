@@ -1,4 +1,4 @@
-// `/v1/txn`: which call it becomes, what each operation carries, what is refused, how results are shown.
+// Tests `/v1/txn`: the choice of RPC, the decoding of operations, errors and results.
 import { afterEach, describe, expect, test } from 'vitest';
 import { emptyConnect, emptyProxy } from '../../../../src/model/index.ts';
 import { listen, meta, start, stopAll } from '../harness.ts';
@@ -8,22 +8,30 @@ afterEach(stopAll);
 const done = () => ({ Results: [], Errors: null });
 const read = () => ({ ...meta, Index: 0, Results: [], Errors: null });
 
-describe('the call', () => {
+describe('the RPC', () => {
   const get = { KV: { Verb: 'get', Key: 'k' } };
   test.each<[string, unknown[], boolean]>([
-    ['nothing', [], false],
+    ['no operations', [], false],
     ['empty objects', [{}, null], false],
     ['reads', [get, { Node: { Verb: 'get' } }, { Service: { Verb: 'get' } }, { Check: { Verb: 'get' } }], false],
-    ['checks of keys', ['check-index', 'check-session', 'check-not-exists'].map((Verb) => ({ KV: { Verb } })), false],
-    ['an unknown verb of a key', [{ KV: { Verb: 'jump' } }], false],
+    [
+      'KV check operations',
+      ['check-index', 'check-session', 'check-not-exists'].map((Verb) => ({ KV: { Verb } })),
+      false,
+    ],
+    ['an unknown KV verb', [{ KV: { Verb: 'jump' } }], false],
     ...['set', 'cas', 'lock', 'unlock', 'delete', 'delete-cas', 'delete-tree'].map(
       (Verb): [string, unknown[], boolean] => [Verb, [get, { KV: { Verb } }], true],
     ),
-    ['an unknown verb of a node', [get, { Node: { Verb: 'jump' } }], true],
-    ['a service', [{ Service: { Verb: 'set' } }], true],
-    ['a check', [{ Check: { Verb: 'delete' } }], true],
-    ['several in one, of which the first kind counts', [{ Node: { Verb: 'set' }, KV: { Verb: 'get' } }], false],
-  ])('for %s', async (_, ops, writes) => {
+    ['an unknown node verb', [get, { Node: { Verb: 'jump' } }], true],
+    ['a service write', [{ Service: { Verb: 'set' } }], true],
+    ['a check write', [{ Check: { Verb: 'delete' } }], true],
+    [
+      'several operations in one object, of which the first kind applies',
+      [{ Node: { Verb: 'set' }, KV: { Verb: 'get' } }],
+      false,
+    ],
+  ])('is chosen correctly for %s', async (_, ops, writes) => {
     const { put, calls } = await start({ 'Txn.Apply': done, 'Txn.Read': read });
     const reply = await put('/v1/txn?dc=dc2&token=t&stale', ops);
     expect(calls[0]?.method).toBe(writes ? 'Txn.Apply' : 'Txn.Read');
@@ -37,7 +45,7 @@ describe('the call', () => {
     );
   });
 
-  test('carries whole records', async () => {
+  test('carries complete records', async () => {
     const { put, calls } = await start({ 'Txn.Apply': done });
     await put(
       '/v1/txn',
@@ -122,7 +130,7 @@ describe('the call', () => {
   });
 });
 
-describe('refusals', () => {
+describe('invalid requests', () => {
   const set = (Value: string): string => JSON.stringify([{ KV: { Verb: 'set', Key: 'k', Value } }]);
   const docs = 'See https://www.consul.io/docs/agent/options.html#txn_max_req_len.';
   test.each<[string, number, string | RegExp]>([
@@ -137,7 +145,7 @@ describe('refusals', () => {
     [JSON.stringify(Array.from({ length: 65 }, () => ({}))), 413, 'Transaction contains too many operations (65 > 64)'],
     [set('eHh4eHh4eHh4eHg='), 413, 'Value for key "k" is too large (11 > 10 bytes)'],
     [' '.repeat(401), 413, `Request body(401 bytes) too large, max size: 400 bytes. ${docs}`],
-  ])('%.40s', async (body, status, text) => {
+  ])('%.40s is rejected', async (body, status, text) => {
     const { put } = await start({}, { kvMaxValueSize: 10, txnMaxRequestSize: 400 });
     const reply = await put('/v1/txn', body);
     expect(reply.status).toBe(status);
@@ -145,21 +153,21 @@ describe('refusals', () => {
     else expect(reply.body).toMatch(text);
   });
 
-  test('a chunked body that grows too large', async () => {
+  test('a chunked body is rejected once it exceeds the limit', async () => {
     const { send } = await listen({}, { kvMaxValueSize: 10, txnMaxRequestSize: 400 });
     const headers = { 'Transfer-Encoding': 'chunked' };
     const reply = await send('PUT', '/v1/txn', { headers, body: ' '.repeat(401) });
     expect([reply.status, reply.body]).toEqual([413, `Request body too large, max size: 400 bytes. ${docs}`]);
   });
 
-  test('the limit of a value counts where it is larger', async () => {
+  test('the KV value limit applies if it is larger than the transaction limit', async () => {
     const { put } = await start({ 'Txn.Read': read }, { kvMaxValueSize: 500, txnMaxRequestSize: 400 });
     expect((await put('/v1/txn', `[${' '.repeat(450)}]`)).status).toBe(200);
   });
 });
 
-describe('answers', () => {
-  test('failures are a conflict', async () => {
+describe('responses', () => {
+  test('a failed transaction has status 409', async () => {
     const { put } = await start({
       'Txn.Apply': () => ({ Results: null, Errors: [{ OpIndex: 1, What: 'key "k" exists' }] }),
     });

@@ -21,11 +21,11 @@ afterEach(stopAll);
 const own = { builtInDir: '/nonexistent', dnsPort: 8600, version: '1.2.3' };
 const serve = () => start({}, { ui: { contentPath: '/ui/', dir: join(directory, 'ui'), ...own } });
 
-describe('files of ui_dir', () => {
+describe('files in ui_dir', () => {
   test.each([
     ['/ui/', 'text/html; charset=utf-8', '<p>start</p>'],
     ['/ui/assets/app.js', 'text/javascript; charset=utf-8', 'run()'],
-    // A page of the UI, which has routes of its own.
+    // A client-side route of the UI.
     ['/ui/dc1/services', 'text/html; charset=utf-8', '<p>start</p>'],
     ['/ui/assets/', 'text/html; charset=utf-8', '<p>start</p>'],
     ['/ui/link', 'text/html; charset=utf-8', '<p>start</p>'],
@@ -34,12 +34,12 @@ describe('files of ui_dir', () => {
     expect([got.status, got.headers['Content-Type'], got.body]).toEqual([200, type, body]);
   });
 
-  test('do not lie above the directory', async () => {
+  test('are not served from outside the directory', async () => {
     const { get } = await serve();
     expect(await get('/ui/%2e%2e%2fsecret')).toMatchObject({ status: 301, headers: { Location: '/secret' } });
   });
 
-  test('carry the configured headers, and the way to them is shown', async () => {
+  test('have the configured headers, and / redirects to them', async () => {
     const { get } = await start(
       {},
       { ui: { contentPath: '/board/', dir: join(directory, 'ui'), ...own }, responseHeaders: { 'x-a': 'b' } },
@@ -51,7 +51,7 @@ describe('files of ui_dir', () => {
   });
 });
 
-describe('our own interface', () => {
+describe('the built-in UI', () => {
   let builtInDir: string;
   beforeAll(() => {
     builtInDir = join(directory, 'own');
@@ -66,7 +66,7 @@ describe('our own interface', () => {
   const look = (contentPath = '/ui/') =>
     start({}, { datacenter: 'a"><b>', ui: { contentPath, dir: '', ...own, builtInDir } });
 
-  test('is the same page for every address, with what it needs to know, as text', async () => {
+  test('serves the same page for every path, with HTML-escaped settings', async () => {
     const { get } = await look('/board/');
     for (const path of ['/board/', '/board/dc1/services/web', '/board/dc1/kv/a%2fb/edit']) {
       const { status, body, headers } = await get(path);
@@ -79,7 +79,7 @@ describe('our own interface', () => {
     }
   });
 
-  test('has files that browsers keep, and none besides', async () => {
+  test('serves assets as immutable, and no other files', async () => {
     const { get } = await look();
     const file = await get('/ui/assets/a.js');
     expect([file.status, file.body, file.headers['Content-Type']]).toEqual([
@@ -95,7 +95,7 @@ describe('our own interface', () => {
     }
   });
 
-  test('says where its files should be when they are not', async () => {
+  test('reports the expected directory if its files are missing', async () => {
     const { get } = await start({}, { ui: { contentPath: '/ui/', dir: '', ...own } });
     expect(await get('/ui/')).toMatchObject({
       status: 404,
@@ -105,12 +105,12 @@ describe('our own interface', () => {
 });
 
 describe('profiles', () => {
-  test('are refused without enable_debug', async () => {
+  test('are rejected without enable_debug', async () => {
     const { get } = await start();
     expect(await get('/debug/pprof/heap')).toMatchObject({ status: 401, body: 'ACL support disabled' });
   });
 
-  test('take rights where there are any, whatever is enabled', async () => {
+  test('require a permission if ACLs are enabled, even with enable_debug', async () => {
     const acl = { enabled: true, defaultToken: () => '', resolve: () => Promise.resolve({ maySingle: () => false }) };
     const { get } = await start({}, { enableDebug: true }, { acl } as unknown as Partial<AgentDoor>);
     expect(await get('/debug/pprof/cmdline')).toMatchObject({ status: 403, body: '' });
@@ -123,7 +123,7 @@ describe('profiles', () => {
     expect(got.bytes.length).toBeGreaterThan(0);
   });
 
-  test('of the CPU take the time asked for, one at a time', async () => {
+  test('of the CPU run for the requested duration, one at a time', async () => {
     const { get, clock } = await start({}, { enableDebug: true });
     const timers = clock.pendingTimers;
     const profile = get('/debug/pprof/profile?seconds=5');

@@ -1,4 +1,4 @@
-// The short lists of a datacenter: from servers that know them, else from the records that the token may see.
+// Tests `/v1/internal/ui/summary` with the summary RPC and with the fallback to readable records.
 import { afterEach, expect, test, vi } from 'vitest';
 import type { AgentAcl, RegistratorDoor, SummaryView } from '../../../../src/http/index.ts';
 import { CallError } from '../../../../src/model/index.ts';
@@ -12,7 +12,7 @@ const meta = { Index: 7, KnownLeader: true, LastContact: 0 };
 const web = service({ Service: 'web', ID: 'web-1', Tags: ['v1'] });
 const check = { CheckID: 'c', Status: 'critical' };
 
-test('is what the servers say, in one line, with the index to wait for', async () => {
+test("returns the servers' summary as compact JSON with its index", async () => {
   const lists = { Services: [{ Name: 'web', Instances: 2 }], Nodes: [{ Node: 'n1' }] };
   const { get, calls } = await start({ 'Internal.Summary': () => ({ ...meta, ...lists }) });
   const { status, headers, body } = await get('/v1/internal/ui/summary?dc=dc2&index=3&wait=5s');
@@ -21,27 +21,30 @@ test('is what the servers say, in one line, with the index to wait for', async (
   expect(calls[0]?.request).toMatchObject({ Datacenter: 'dc2', MinQueryIndex: 3 });
 });
 
-test.each([`rpc: can't find method Internal.Summary`, 'Permission denied'])('%s: made of records', async (refusal) => {
-  const { get, calls } = await start({
-    'Internal.Summary': () => {
-      throw new CallError(refusal);
-    },
-    'Internal.NodeDump': () => ({
-      ...meta,
-      Dump: [{ Node: 'n1', Address: '192.0.2.1', Services: [web], Checks: [check] }],
-    }),
-    'Internal.ServiceDump': () => ({ ...meta, Nodes: [{ Node: { Node: 'n1' }, Service: web, Checks: [check] }] }),
-  });
-  const { body } = await get('/v1/internal/ui/summary?index=3');
-  expect(JSON.parse(body)).toMatchObject({
-    Services: [{ Name: 'web', Instances: 1, Nodes: 1, Tags: ['v1'], Critical: 1 }],
-    Nodes: [{ Node: 'n1', Address: '192.0.2.1', Services: ['web'], Critical: 1 }],
-  });
-  // One of the two waits for the change.
-  expect(calls.map(({ request }) => 'MinQueryIndex' in request)).toEqual([true, true, false]);
-});
+test.each([`rpc: can't find method Internal.Summary`, 'Permission denied'])(
+  'falls back to the records after the error %s',
+  async (refusal) => {
+    const { get, calls } = await start({
+      'Internal.Summary': () => {
+        throw new CallError(refusal);
+      },
+      'Internal.NodeDump': () => ({
+        ...meta,
+        Dump: [{ Node: 'n1', Address: '192.0.2.1', Services: [web], Checks: [check] }],
+      }),
+      'Internal.ServiceDump': () => ({ ...meta, Nodes: [{ Node: { Node: 'n1' }, Service: web, Checks: [check] }] }),
+    });
+    const { body } = await get('/v1/internal/ui/summary?index=3');
+    expect(JSON.parse(body)).toMatchObject({
+      Services: [{ Name: 'web', Instances: 1, Nodes: 1, Tags: ['v1'], Critical: 1 }],
+      Nodes: [{ Node: 'n1', Address: '192.0.2.1', Services: ['web'], Critical: 1 }],
+    });
+    // Only the first of the two fallback RPCs blocks.
+    expect(calls.map(({ request }) => 'MinQueryIndex' in request)).toEqual([true, true, false]);
+  },
+);
 
-test('names the containers of this host, for its datacenter and who may read the agent', async () => {
+test("lists this host's containers for the local datacenter if the token has agent:read", async () => {
   const names = ['work', 'shop'];
   const engine = { index: 1, containerNames: () => names } as unknown as Registrator;
   const registrator = { engines: [engine] } as unknown as RegistratorDoor;
@@ -65,7 +68,7 @@ test('names the containers of this host, for its datacenter and who may read the
   expect(await containers()).toEqual([{ Name: 'work', Node }]);
 });
 
-test('other errors are errors', async () => {
+test('other errors are returned to the client', async () => {
   const { get } = await start({
     'Internal.Summary': () => {
       throw new CallError('No path to datacenter');

@@ -4,7 +4,7 @@ import { roleView, tokenView } from '../../../../src/http/json/acl-view.ts';
 import { decodeBody } from '../../../../src/http/json/decode.ts';
 import { emptyRole, emptyToken } from '../../../../src/model/index.ts';
 
-test('templated policies of newer servers pass through an agent, so that who reads a token can write it', () => {
+test('templated policies of tokens and roles survive decoding and encoding', () => {
   const TemplatedPolicies = [
     { TemplateName: 'builtin/service', TemplateVariables: { name: 'web' }, Datacenters: ['dc1'] },
     { TemplateID: '00000000-0000-0000-0000-000000000005', TemplateName: 'builtin/dns' },

@@ -1,4 +1,4 @@
-/** A long body is made in turns with everything else, and is the same as one made at once. */
+/** Tests that large bodies are built in time slices and equal those built in one pass. */
 import { randomBytes } from 'node:crypto';
 import { gunzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
@@ -12,7 +12,7 @@ import { OrderedMap } from '../../../../src/state/index.ts';
 import { BusyClock } from '../../../helpers/busy-clock.ts';
 
 describe('a body of 100,000 records', () => {
-  test('lets others have their turn again and again', async () => {
+  test('yields to the event loop repeatedly', async () => {
     const clock = new BusyClock();
     const pieces = Array.from({ length: 100_000 }, (_, at) => `${at % 10}`);
     const { bytes } = await joinPieces(pieces, clock);
@@ -20,8 +20,8 @@ describe('a body of 100,000 records', () => {
     expect(Buffer.from(bytes).toString()).toBe('0123456789'.repeat(10_000));
   });
 
-  test('is never copied into one piece, nor is its compressed form', async () => {
-    // Hardly to be compressed.
+  test('is never concatenated into one buffer, even when compressed', async () => {
+    // Random data compresses poorly.
     const texts = Array.from({ length: 64 }, () => randomBytes(5e4).toString('hex'));
     const body = await joinPieces(texts, new BusyClock());
     const compressed = await body.gzipped();
@@ -35,19 +35,19 @@ describe('a body of 100,000 records', () => {
     expect(body.gzipped()).toBe(compressed);
   });
 
-  test('is in one piece where that can be written at once', async () => {
+  test('is a single chunk if it fits in one write', async () => {
     const body = await joinPieces(['a'.repeat(3e5), 'b'], new BusyClock());
     expect(body.pieces).toHaveLength(1);
     expect(Buffer.from(body.bytes).toString()).toBe(`${'a'.repeat(3e5)}b`);
   });
 });
 
-describe('the agent about itself, with thousands of definitions', () => {
+describe('/v1/agent/self with thousands of definitions', () => {
   const definitions = (count: number) => Array.from({ length: count }, (_, at) => ({ ID: `${at}`, Tags: ['<a>'] }));
   const Member = { Name: 'n', Tags: { b: '1', a: '2' } };
   const self = { Config: { Server: true }, DebugConfig: { A: 1, Checks: [], Services: definitions(3_000) }, Member };
 
-  test.each([false, true])('is written in turns, as it would be at once; pretty: %s', async (pretty) => {
+  test.each([false, true])('is time-sliced and equals single-pass encoding (pretty: %s)', async (pretty) => {
     const clock = new BusyClock();
     const { bytes } = await agentSelfBody(self as never, { pretty, clock });
     expect(clock.turns).toBeGreaterThan(3);
@@ -56,7 +56,7 @@ describe('the agent about itself, with thousands of definitions', () => {
   });
 });
 
-test('a long list is of one moment, and made once for all who ask meanwhile', async () => {
+test('a long list is a consistent snapshot and is encoded once for concurrent callers', async () => {
   const plan = { pretty: false, clock: new BusyClock() };
   const state = new OrderedMap<{ readonly at: number }>();
   for (let at = 0; at < 2_000; at++) state.set(`s${at}`, { at });
@@ -78,7 +78,7 @@ test('a long list is of one moment, and made once for all who ask meanwhile', as
   expect(encoder.body(before, plan)).toBeInstanceOf(Body);
 });
 
-test('of a very long list the texts of the first 10,000 records are kept, and no more', async () => {
+test('only the JSON of the first 10,000 records of a list is cached', async () => {
   const plan = { pretty: false, clock: new BusyClock() };
   const records = Array.from({ length: 10_500 }, (_, at) => ({ at }));
   const named = records.map((record) => [`s${record.at}`, record] as const);
@@ -99,7 +99,7 @@ test('of a very long list the texts of the first 10,000 records are kept, and no
   }
 });
 
-test('a body for one client is given up when that one has gone', async () => {
+test('encoding an unshared body stops when the client disconnects', async () => {
   const records = Array.from({ length: 5_000 }, (_, at) => [`s${at}`, { at }] as const);
   let encoded = 0;
   const encoder = new MapEncoder<{ readonly at: number }>((record) => {

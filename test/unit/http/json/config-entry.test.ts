@@ -3,8 +3,8 @@ import { encodeGoJson } from '../../../../src/codec/index.ts';
 import { configEntryView, decodeConfigEntry } from '../../../../src/http/json/config-entry.ts';
 import type { ConfigEntry } from '../../../../src/model/index.ts';
 
-describe('reading', () => {
-  test('knows both spellings of every field, in any case', () => {
+describe('decoding', () => {
+  test('accepts camelCase and snake_case field names in any letter case', () => {
     const camel = {
       Kind: 'service-router',
       Name: 'x',
@@ -33,7 +33,7 @@ describe('reading', () => {
   test.each([
     ['external_sni', 'ExternalSNI'],
     ['ExternalSNI', 'ExternalSNI'],
-  ])('%s is %s', (given, name) => {
+  ])('%s is decoded as %s', (given, name) => {
     expect(decodeConfigEntry({ Kind: 'service-defaults', Name: 'x', [given]: 's' })).toHaveProperty(name, 's');
   });
 
@@ -77,11 +77,11 @@ describe('reading', () => {
       { Kind: 'service-defaults', Protocol: {} },
       "1 error(s) decoding:\n\n* 'Protocol' expected type 'string', got unconvertible type 'map[string]interface {}'",
     ],
-  ])('%j is refused', (body, message) => {
+  ])('%j is rejected', (body, message) => {
     expect(() => decodeConfigEntry(body)).toThrow(message);
   });
 
-  test('numbers and texts stand for each other', () => {
+  test('converts between numbers and strings', () => {
     const body = { Kind: 'ingress-gateway', Name: 5, Listeners: { Port: '80', Services: [{ Name: 'a', Hosts: 'h' }] } };
     expect(decodeConfigEntry(body)).toEqual({
       Kind: 'ingress-gateway',
@@ -91,7 +91,7 @@ describe('reading', () => {
   });
 });
 
-test('a list of one stands for what is in it, an empty one for nothing', () => {
+test('a list of one element is unwrapped, and an empty list means unset', () => {
   const body = {
     Kind: 'service-resolver',
     Name: ['x'],
@@ -107,7 +107,7 @@ test('a list of one stands for what is in it, an empty one for nothing', () => {
   });
 });
 
-describe('writing', () => {
+describe('encoding', () => {
   const indexes = { CreateIndex: 1, ModifyIndex: 2 };
   test.each<[ConfigEntry, string]>([
     [

@@ -11,11 +11,11 @@ test.each([
   ['"2s"', 2e9],
 ])('the duration %s is %d ns', (text, ns) => expect(decode(text)).toBe(ns));
 
-test.each(['1e400', '1e30', '9223372036854775808', `-${'9'.repeat(400)}`])('the duration %s is refused', (text) => {
+test.each(['1e400', '1e30', '9223372036854775808', `-${'9'.repeat(400)}`])('the duration %s is rejected', (text) => {
   expect(() => decode(text)).toThrow(/^Request decode failed: json: cannot unmarshal number/);
 });
 
-test('numbers in a map that nobody looks into are floats, as Go reads them', () => {
+test('numbers in an opaque map become floats, as in Go', () => {
   const text = Buffer.from('{"a": 18446744073709551616, "b": [9007199254740993, {"c": 1}]}');
   expect(freeMap(parseGoJson(text), '')).toEqual({ a: 2 ** 64, b: [9_007_199_254_740_992, { c: 1 }] });
 });

@@ -1,5 +1,5 @@
-// Bodies of clients for newer versions: they write every field they know, most of them empty. What is empty is passed
-// over; what says something is refused by its name, so that nothing is lost in silence.
+// Newer Consul clients send all of their fields, mostly empty. Empty unknown fields are ignored. Others are rejected by
+// name, so that no setting is silently lost.
 import { describe, expect, test } from 'vitest';
 import { checkRegistration, serviceRecord } from '../../../../src/agent/local/definitions.ts';
 import { decodeShape, encodeShape } from '../../../../src/codec/index.ts';
@@ -25,7 +25,7 @@ const check = {
   Definition: { Interval: '10s', HTTP: 'http://x/', TLSServerName: '', UDP: '', OSService: '', SessionName: '' },
 };
 
-describe('empty fields of newer versions', () => {
+describe('empty fields of newer versions are ignored in', () => {
   test('a catalog registration with checks', () => {
     const body = { Node: 'n1', Address: '10.0.0.9', Locality: null, PeerName: '', Checks: [check] };
     expect(decodeBody(bytes(body), registerBody).Checks?.[0]).toMatchObject({
@@ -55,20 +55,20 @@ describe('empty fields of newer versions', () => {
 });
 
 test.each([{ Bogus: 1 }, { Bogus: 'x' }, { Bogus: { A: true } }, { Bogus: [1] }])(
-  'a field that says something is refused by its name: %j',
+  'a non-empty unknown field is rejected by name: %j',
   (field) => {
     expect(() => decodeBody(bytes({ Node: 'n1', ...field }), registerBody)).toThrow('json: unknown field "Bogus"');
   },
 );
 
-test('an operation of an unknown kind is refused even when it is empty', () => {
+test('an operation of an unknown kind is rejected even if it is empty', () => {
   expect(() => decodeBody(bytes([{ Bogus: {} }]), txnBody)).toThrow('json: unknown field "Bogus"');
 });
 
-describe('fields of newer versions that say something', () => {
+describe('supported fields of newer versions', () => {
   const place = { SocketPath: '/run/web.sock', Locality: { Region: 'eu-west-1', Zone: 'a' } };
 
-  test('of a service reach the catalog and come back whole', () => {
+  test('of a service survive a round trip through the catalog', () => {
     const definition = decodeBody(bytes({ Name: 'web', ...place }), serviceDefinitionBody);
     const record = serviceRecord({ ...definition, name: 'web' });
     const { request } = callShapes['Catalog.Register'];
@@ -77,7 +77,7 @@ describe('fields of newer versions that say something', () => {
     expect(Service).toMatchObject(place);
     expect(serviceView({ ...record, ...Service })).toMatchObject(place);
     expect(agentServiceView(record)).toMatchObject(place);
-    // What nobody gave is not sent: older servers see what they always saw.
+    // Unset fields are omitted, so the encoding for older servers does not change.
     expect(Object.keys(serviceRecord({ name: 'web' }))).not.toContain('SocketPath');
   });
 
@@ -87,7 +87,7 @@ describe('fields of newer versions that say something', () => {
     ['os_service', { OSService: 'nginx' }],
     ['tcp', { TCP: '127.0.0.1:443', TCPUseTLS: true, TLSServerName: 'web.example' }],
     ['http', { HTTP: 'http://127.0.0.1/', DisableRedirects: true }],
-  ])('of a check of kind %s', (type, fields) => {
+  ])('of a %s check survive a round trip through the catalog', (type, fields) => {
     const body = { Name: 'web', Check: { ...fields, Interval: '10s', FailuresBeforeWarning: 2 } };
     const [definition] = decodeBody(bytes(body), serviceDefinitionBody).checks ?? [];
     expect(definition).toMatchObject({ intervalMs: 10_000, failuresBeforeWarning: 2 });

@@ -1,4 +1,4 @@
-/** Remembered JSON is what encoding anew would give, and is made once. */
+/** Tests that cached JSON equals freshly encoded JSON and is computed only once. */
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { serviceRecord } from '../../../../src/agent/local/definitions.ts';
@@ -25,13 +25,13 @@ const rows = fc.dictionary(
   fc.string({ unit: 'binary' }),
   fc.string().map((name): Row => ({ name })),
 );
-/** However it was made. */
+/** Accepts both synchronous and time-sliced bodies. */
 const textOf = async (body: Body | Promise<Body>): Promise<string> => Buffer.from((await body).bytes).toString();
 const clock = new VirtualClock();
 const layouts = [{ pretty: false }, { pretty: true }] as const;
 
 describe.each(layouts)('with %j', (layout) => {
-  test('records are written as an object with their names in order', async () => {
+  test('records are encoded as an object with sorted keys', async () => {
     await fc.assert(
       fc.asyncProperty(rows, async (record) => {
         const map = new Map(Object.entries(record).toSorted(([a], [b]) => (a < b ? -1 : 1)));
@@ -41,7 +41,7 @@ describe.each(layouts)('with %j', (layout) => {
     );
   });
 
-  test('a list is written as an array', async () => {
+  test('a list is encoded as an array', async () => {
     await fc.assert(
       fc.asyncProperty(rows, async (record) => {
         const list = Object.values(record);
@@ -52,7 +52,7 @@ describe.each(layouts)('with %j', (layout) => {
     );
   });
 
-  test('the same map has the same body, another one its own', () => {
+  test('bodies are cached by map identity', () => {
     const encoder = new MapEncoder(view);
     const map = new Map([['a', { name: 'x' }]]);
     expect(encoder.body(map, { ...layout, clock })).toBe(encoder.body(map, { ...layout, clock }));
@@ -60,7 +60,7 @@ describe.each(layouts)('with %j', (layout) => {
   });
 });
 
-test('of a list of which one record has changed only that one is encoded again', async () => {
+test('only the changed record of a list is encoded again', async () => {
   const seen: string[] = [];
   const encoder = new ListEncoder<Row>((row) => {
     seen.push(row.name);
@@ -89,7 +89,7 @@ describe.each(layouts)('a node with many services, with %j', (layout) => {
   };
   const node: Node = { ...info, Datacenter: 'dc1', CreateIndex: 1, ModifyIndex: 2 };
 
-  test('is written piece by piece as it would be at once', async () => {
+  test('is encoded in chunks with the same result as in one pass', async () => {
     expect(await textOf(nodeInfoBody(info, { ...layout, clock }))).toBe(encodeGoJson(nodeInfoView(info), layout));
     const few = { ...info, Services: info.Services.slice(0, 2) };
     expect(await textOf(new NodeDumpEncoder().body([few, info, few], { ...layout, clock }))).toBe(
@@ -97,7 +97,7 @@ describe.each(layouts)('a node with many services, with %j', (layout) => {
     );
   });
 
-  test('so are lists of its services', async () => {
+  test('has its service lists encoded with the same result too', async () => {
     const byId = new Map(info.Services.map((each) => [each.ID, each] as const).sort(([a], [b]) => (a < b ? -1 : 1)));
     const Services = new Map([...byId].map(([id, each]) => [id, serviceView(each)]));
     expect(await textOf(nodeServicesBody(node, byId, { ...layout, clock }))).toBe(
@@ -114,20 +114,23 @@ describe.each(layouts)('a node with many services, with %j', (layout) => {
   });
 });
 
-test.each(layouts)('a line about a service on very many nodes is as others with %j', async (layout) => {
-  const names = Array.from({ length: 3000 }, (_, at) => `n-${at}`);
-  const list = [
-    { Name: 'a', Kind: undefined, Nodes: names, InstanceCount: names.length },
-    { Name: 'b', Kind: 'x', Nodes: null, InstanceCount: 0 },
-  ];
-  const busy = new BusyClock();
-  expect(await textOf(new ServiceLineEncoder().body(list, { ...layout, clock: busy }))).toBe(
-    encodeGoJson(list, layout),
-  );
-  expect(busy.turns).toBeGreaterThan(4);
-});
+test.each(layouts)(
+  'a row for a service on 3,000 nodes is time-sliced and encoded like other rows with %j',
+  async (layout) => {
+    const names = Array.from({ length: 3000 }, (_, at) => `n-${at}`);
+    const list = [
+      { Name: 'a', Kind: undefined, Nodes: names, InstanceCount: names.length },
+      { Name: 'b', Kind: 'x', Nodes: null, InstanceCount: 0 },
+    ];
+    const busy = new BusyClock();
+    expect(await textOf(new ServiceLineEncoder().body(list, { ...layout, clock: busy }))).toBe(
+      encodeGoJson(list, layout),
+    );
+    expect(busy.turns).toBeGreaterThan(4);
+  },
+);
 
-test.each([true, false])('texts of records are made once where they are kept: %s', async (areKept) => {
+test.each([true, false])('a record is encoded once only if caching is enabled: %s', async (areKept) => {
   let made = 0;
   const encoder = new MapEncoder(
     (row: Row) => {

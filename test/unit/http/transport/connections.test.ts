@@ -1,4 +1,4 @@
-// Connections of clients that are slow, greedy or in a hurry.
+// Tests pipelining, slow clients and connection limits.
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
@@ -26,7 +26,7 @@ function open({ port }: Harness): { readonly socket: Socket; readonly read: () =
 }
 
 describe('pipelined requests', () => {
-  /** Replies that wait, in the order of the calls. */
+  /** Starts a server whose RPCs block. `waiting` holds their resolvers in call order. */
   async function blocked(): Promise<{ readonly harness: Harness; readonly waiting: ((leader: string) => void)[] }> {
     const waiting: ((leader: string) => void)[] = [];
     const harness = await listen({ 'Status.Leader': () => new Promise((resolve) => waiting.push(resolve)) });
@@ -34,7 +34,7 @@ describe('pipelined requests', () => {
   }
   const ask = 'GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n';
 
-  test('are served one after the other, in order', async () => {
+  test('are handled one at a time, in order', async () => {
     const { harness, waiting } = await blocked();
     const { socket, read } = open(harness);
     socket.write(ask.repeat(3));
@@ -57,7 +57,7 @@ describe('pipelined requests', () => {
   test.each([
     [pipelinedMax + 1, false],
     [pipelinedMax + 2, true],
-  ])('%d in one go: closed is %j', async (count, isClosed) => {
+  ])('close the connection if %d arrive at once: %j', async (count, isClosed) => {
     const { harness, waiting } = await blocked();
     const { socket } = open(harness);
     const closed = once(socket, 'close');
@@ -74,9 +74,9 @@ describe('pipelined requests', () => {
   });
 
   test.each([
-    ['bytes that are no request', 'nonsense\r\n\r\n', '400 Bad Request'],
-    ['a request without a host', 'GET /v1/status/leader HTTP/1.1\r\n\r\n', 'missing required Host header'],
-  ])('are answered before %s, and nothing behind', async (_, refused, reason) => {
+    ['malformed bytes', 'nonsense\r\n\r\n', '400 Bad Request'],
+    ['a request without a Host header', 'GET /v1/status/leader HTTP/1.1\r\n\r\n', 'missing required Host header'],
+  ])('get their responses before the error for %s, and later requests are dropped', async (_, refused, reason) => {
     const { harness, waiting } = await blocked();
     const { socket, read } = open(harness);
     const closed = once(socket, 'close');
@@ -98,7 +98,7 @@ describe('pipelined requests', () => {
     expect(harness.calls).toHaveLength(1);
   });
 
-  test('with bodies go on after a wait', async () => {
+  test('with bodies continue after they were queued', async () => {
     const { harness, waiting } = await blocked();
     const { socket, read } = open(harness);
     const body = 'x'.repeat(300_000);
@@ -122,9 +122,9 @@ describe('pipelined requests', () => {
     expect(read()).toContain('405 Method Not Allowed');
   });
 
-  test('of a client that has closed its half behind them are all answered', async () => {
+  test('all get responses after the client half-closes', async () => {
     const harness = await listen({
-      // Later than the end of what the client says.
+      // Respond after the client has half-closed.
       'Status.Leader': () => new Promise((resolve) => setTimeout(resolve, 5, `leader ${harness.calls.length}`)),
     });
     const { socket, read } = open(harness);
@@ -134,7 +134,7 @@ describe('pipelined requests', () => {
     expect([...read().matchAll(/leader (\d)/g)].map(([, turn]) => turn)).toEqual(['1', '2', '3', '4', '5']);
   });
 
-  test('that would block end the connection when the client has closed its half', async () => {
+  test('that would block close the connection if the client has half-closed', async () => {
     let waiting = 0;
     const harness = await listen({
       'Status.Leader': () => 'one',
@@ -155,7 +155,7 @@ describe('pipelined requests', () => {
   });
 });
 
-test('headers without end are refused with 431 and the connection is closed', async () => {
+test('oversized headers get a 431 and the connection is closed', async () => {
   const { socket, read } = open(await listen());
   const ended = once(socket, 'end');
   socket.write('GET /v1/status/leader HTTP/1.1\r\n');
@@ -165,7 +165,7 @@ test('headers without end are refused with 431 and the connection is closed', as
   expect(read()).toMatch(/\r\n\r\n431 Request Header Fields Too Large$/);
 });
 
-describe('an answer that ends the connection reaches a client that reads only after it has sent all', () => {
+describe('a 413 reaches a client that reads only after it has sent the whole body', () => {
   const body = Buffer.alloc(16 * 1024 * 1024, ' ');
   const chunked = `Transfer-Encoding: chunked\r\n\r\n${body.length.toString(16)}\r\n`;
   test.each([
@@ -184,13 +184,13 @@ describe('an answer that ends the connection reaches a client that reads only af
     expect(read()).toMatch(/^HTTP\/1\.1 413 Payload Too Large\r\n[^]*\r\n\r\nRequest body.* too large, max size: /);
   });
 
-  test('but not for ever', async () => {
+  test('but the connection is closed after 60 s', async () => {
     const harness = await listen();
     const { socket, read } = open(harness);
     const closed = once(socket, 'close');
     socket.write('PUT /v1/kv/big HTTP/1.1\r\nHost: x\r\nContent-Length: 600000\r\n\r\nand then nothing');
     await waitUntil(
-      () => 'the answer',
+      () => 'the response',
       () => read().includes('too large'),
     );
     expect(socket.readableEnded).toBe(false);
@@ -199,13 +199,13 @@ describe('an answer that ends the connection reaches a client that reads only af
   });
 });
 
-test('a body that comes in pieces is taken whole, and nothing of one whose client goes before its end', async () => {
+test('a body in several chunks is stored completely, and a truncated body is discarded', async () => {
   const harness = await listen({ 'KVS.Apply': () => true });
   const head = 'HTTP/1.1\r\nHost: x\r\nContent-Length: 6\r\n\r\n';
   const [gone, slow] = [open(harness), open(harness)];
   gone.socket.write(`PUT /v1/kv/cut ${head}one`);
   slow.socket.write(`PUT /v1/kv/whole ${head}one`);
-  // Behind this answer the server has read both.
+  // After this response, the server has read both partial requests.
   await harness.put('/v1/kv/between', 'x');
   gone.socket.destroy();
   slow.socket.write('two');
@@ -220,9 +220,9 @@ test('a body that comes in pieces is taken whole, and nothing of one whose clien
   ]);
 });
 
-test('a body that is given up half-way does not hold up the next request', async () => {
+test('a partially read body does not block the next request', async () => {
   const snapshots: Snapshots = {
-    save: () => Promise.reject(new Error('not asked for')),
+    save: () => Promise.reject(new Error('not expected')),
     restore: async (_target, archive) => {
       for await (const piece of archive) throw new CallError(`no snapshot: ${piece.length > 0}`);
     },
@@ -238,7 +238,7 @@ test('a body that is given up half-way does not hold up the next request', async
   expect(read()).toContain('no snapshot: true');
 });
 
-test('a client with too many connections is told so on the newest, and the log names it once', async () => {
+test("a connection over the client's limit gets a 429, and the client is logged once", async () => {
   const harness = await listen({ 'Status.Leader': () => '' }, { maxConnsPerClient: 2 });
   const [first, second] = [open(harness), open(harness)];
   await Promise.all([once(first.socket, 'connect'), once(second.socket, 'connect')]);
@@ -259,7 +259,7 @@ test('a client with too many connections is told so on the newest, and the log n
   await once(silent.socket, 'connect');
   const closed = once(silent.socket, 'close');
   await waitUntil(
-    () => 'the connection to be seen',
+    () => 'the connection to be accepted',
     () => harness.clock.pendingTimers > 0,
   );
   await harness.clock.advance(2_000);
@@ -267,13 +267,13 @@ test('a client with too many connections is told so on the newest, and the log n
   expect(silent.read()).toBe('');
   first.socket.destroy();
   await waitUntil(
-    () => 'a free place',
+    () => 'a free connection slot',
     async () => (await harness.get('/v1/status/leader').catch(() => undefined))?.status === 200,
   );
 });
 
-test('a long body is written in turns with everything else, and whole', async () => {
-  // Each look at the clock ends a piece.
+test('a large body is written completely and in time slices', async () => {
+  // Each clock read ends a time slice.
   const clock = new BusyClock(pieceMsMax);
   const Value = Buffer.alloc(16 * 1024 * 1024, 'portolan');
   const entry = { LockIndex: 0, Key: 'k', Flags: 0n, Value, Session: '', CreateIndex: 1, ModifyIndex: 1 };

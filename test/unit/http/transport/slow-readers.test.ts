@@ -46,7 +46,7 @@ test('the deadline is shorter while unsent responses hold much memory', async ()
   expect(open()).toBe(3);
 });
 
-test('a shared body counts once, and a sent response not at all', async () => {
+test('a shared body is counted once, and a sent response is not counted', async () => {
   const { clock, watch } = setUp();
   const shared = { length: 10 * mib };
   const connections = Array.from({ length: 20 }, () => watch(shared));
