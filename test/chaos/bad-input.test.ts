@@ -1,4 +1,5 @@
-// Bad input from every side: the answer says what is wrong, nothing that was there is lost, the process stays up.
+// Sends invalid configuration and requests. Each error must explain the problem, no data may be lost, and the process
+// must keep running.
 import { execFile } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -27,7 +28,7 @@ function startWith(name: string, text: string): Promise<{ readonly code: number;
   });
 }
 
-describe('a configuration that cannot be right ends the start with what to do', () => {
+describe('an invalid configuration fails start-up with a helpful error', () => {
   test.each([
     ['key.json', '{"log_lvl": "x"}', ['key.json', 'invalid config key log_lvl', 'line 1: did you mean log_level?']],
     ['type.json', '{"log_level": 5}', ['type.json', "'log_level' expected type 'string'"]],
@@ -54,7 +55,7 @@ describe('a configuration that cannot be right ends the start with what to do', 
   });
 });
 
-test('`validate` names the place of what only a start would refuse', async () => {
+test('`validate` reports the location of an error that otherwise only start-up detects', async () => {
   const file = join(directory, 'loud.hcl');
   writeFileSync(file, 'datacenter = "dc1"\nlog_level = "loud"\n');
   const said = await new Promise<string>((done) => {
@@ -64,16 +65,19 @@ test('`validate` names the place of what only a start would refuse', async () =>
   expect(said).toContain('loud.hcl, line 2, column 13');
 });
 
-test.each(['portolan.js', 'portolan.mjs'])('%s, installed without its parts, names them', async (name) => {
-  const alone = join(directory, name);
-  copyFileSync(bundle, alone);
-  const said = await new Promise((done) => {
-    execFile(process.execPath, [alone, 'version'], (error, _stdout, stderr) => done([error?.code, stderr]));
-  });
-  expect(said).toEqual([1, expect.stringMatching(/^\S+ is not whole: copy the folder dist\/parts .*\n$/)]);
-});
+test.each(['portolan.js', 'portolan.mjs'])(
+  '%s reports the missing chunks if it is installed without them',
+  async (name) => {
+    const alone = join(directory, name);
+    copyFileSync(bundle, alone);
+    const said = await new Promise((done) => {
+      execFile(process.execPath, [alone, 'version'], (error, _stdout, stderr) => done([error?.code, stderr]));
+    });
+    expect(said).toEqual([1, expect.stringMatching(/^\S+ is not whole: copy the folder dist\/parts .*\n$/)]);
+  },
+);
 
-describe('requests that cannot be right', () => {
+describe('invalid requests', () => {
   const ports = { http: 21_550, dns: 21_650 };
   const agent = new AgentProcess({ ports, args: ['-registrator=false'] });
 
@@ -84,7 +88,7 @@ describe('requests that cannot be right', () => {
   });
   afterAll(() => agent.close());
 
-  /** Sends bytes as they are; what comes back until the other side closes or `ms` are over. */
+  /** Sends raw bytes and returns everything received until the server closes the connection or `ms` elapse. */
   function raw(port: number, bytes: Uint8Array, ms = 2_000): Promise<string> {
     return new Promise((done) => {
       let text = '';
@@ -105,7 +109,7 @@ describe('requests that cannot be right', () => {
     expect((await agent.dns('kept.service.consul', 'SRV')).length).toBe(1);
   }
 
-  test('a KV value over 512 KiB is refused with its size', async () => {
+  test('a KV value over 512 KiB is rejected with the size limit', async () => {
     const { status, text } = await agent.request('PUT', '/v1/kv/big', 'x'.repeat(512 * 1024));
     expect(status).toBe(413);
     expect(text).toContain('too large, max size: 524288 bytes');
@@ -119,7 +123,7 @@ describe('requests that cannot be right', () => {
     ['{"Nam": "x"}', 'unknown field'],
     ['[]', 'cannot unmarshal'],
     ['', 'EOF'],
-  ])('a registration with body %j is refused', async (body, expected) => {
+  ])('a registration with body %j is rejected', async (body, expected) => {
     const answer = await raw(
       ports.http,
       Buffer.from(
@@ -131,7 +135,7 @@ describe('requests that cannot be right', () => {
     await stillWhole();
   });
 
-  test('a key that is no UTF-8 is a key like any other', async () => {
+  test('a key that is not valid UTF-8 can be written and read', async () => {
     const put = await raw(
       ports.http,
       Buffer.from('PUT /v1/kv/%ff%fe HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\nConnection: close\r\n\r\nv'),
@@ -146,7 +150,7 @@ describe('requests that cannot be right', () => {
     await stillWhole();
   });
 
-  test('1 MB of garbage to DNS, over UDP and TCP', async () => {
+  test('DNS survives 1 MB of random bytes over UDP and TCP', async () => {
     const random = new SeededRandom(seedOr(5));
     const socket = createSocket('udp4');
     for (let sent = 0; sent < 1 << 20;) {
@@ -159,7 +163,7 @@ describe('requests that cannot be right', () => {
     await stillWhole();
   });
 
-  test('garbage and an endless head to HTTP', async () => {
+  test('HTTP survives random bytes and an oversized header', async () => {
     const random = new SeededRandom(seedOr(6));
     await raw(ports.http, random.bytes(100_000));
     await raw(ports.http, Buffer.from(`GET / HTTP/1.1\r\nX: ${'y'.repeat(2 << 20)}`));

@@ -1,4 +1,4 @@
-// Connections that want little, slowly, or everything at once: others are served meanwhile, and nothing of them stays.
+// Opens idle, slow and greedy connections. Other clients must still be served, and no memory may leak.
 import { connect, type Socket } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
@@ -11,9 +11,9 @@ const idleConnections = 5_000;
 const perAddress = 150;
 /** Memory that the process may hold for each idle connection (bytes): socket, parser, bookkeeping. */
 const idleBytesMax = 40 * 1024;
-/** What a collected heap may differ by when nothing has changed (bytes). */
+/** The tolerated variation in heap size after garbage collection (bytes). */
 const heapNoiseBytes = 4 * 2 ** 20;
-/** Longest time that a head may take: the server's limit, how often it looks, and a busy machine (ms). */
+/** The test timeout for slow headers (ms): the server's timeout, its check interval and a margin for a busy machine. */
 const slowHeadLimitMs = 90_000;
 
 const gauge = new HeapGauge();
@@ -49,7 +49,7 @@ function connected(port: number, localAddress = '127.0.0.1'): Promise<Socket> {
   });
 }
 
-/** All that comes until the other side ends. */
+/** Returns everything received until the connection closes. */
 function received(socket: Socket): Promise<string> {
   return new Promise((done) => {
     let text = '';
@@ -64,7 +64,7 @@ async function stillServes(): Promise<void> {
   expect((await agent.dns('kept.service.consul', 'SRV')).length).toBe(1);
 }
 
-/** Closes them, and waits until the agent has seen it: its own sockets are counted. */
+/** Destroys the sockets and waits for their close events. */
 async function closeAll(sockets: readonly Socket[]): Promise<void> {
   for (const socket of sockets) socket.destroy();
   await waitUntil('the sockets to close', () => sockets.every((socket) => !open.has(socket)));
@@ -73,7 +73,7 @@ async function closeAll(sockets: readonly Socket[]): Promise<void> {
 test.each([
   ['HTTP', ports.http],
   ['DNS', ports.dns],
-])(`${idleConnections} idle connections to %s`, async (_, port) => {
+])(`${idleConnections} idle connections to %s use bounded memory`, async (_, port) => {
   const [heapBefore, residentBefore] = [await gauge.heapBytes(agent), residentBytes(agent)];
   const sockets: Socket[] = [];
   for (let at = 0; at < idleConnections; at += 100) {
@@ -85,19 +85,19 @@ test.each([
   await closeAll(sockets);
   await stillServes();
   await waitUntil(
-    'the heap to be what it was',
+    'the heap to return to its initial size',
     async () => (await gauge.heapBytes(agent)) < heapBefore + heapNoiseBytes,
   );
 });
 
-test('one address has 200 connections and is refused more, until one closes', async () => {
+test('an address with 200 connections is refused another until one closes', async () => {
   const sockets = await Promise.all(Array.from({ length: 200 }, () => connected(ports.http, '127.0.2.1')));
   const refused = await connected(ports.http, '127.0.2.1');
   refused.write('GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n');
   expect(await received(refused)).toMatch(/^HTTP\/1\.1 429 [^]*Too many connections from 127\.0\.2\.1/);
   await stillServes();
   await closeAll(sockets.slice(0, 1));
-  await waitUntil('a connection to be taken', async () => {
+  await waitUntil('a connection to be accepted', async () => {
     const socket = await connected(ports.http, '127.0.2.1');
     const text = received(socket);
     socket.end('GET /v1/status/leader HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n');
@@ -107,7 +107,7 @@ test('one address has 200 connections and is refused more, until one closes', as
 });
 
 test(
-  'heads that never end are cut off, and hold up nobody',
+  'requests with endless headers time out and do not block other clients',
   async () => {
     const sockets = await Promise.all(Array.from({ length: 100 }, () => connected(ports.http)));
     const answers = sockets.map(received);
@@ -126,14 +126,14 @@ test(
   slowHeadLimitMs,
 );
 
-test('a client that has said all it had to say, and closed its half, is answered', async () => {
+test('a client that half-closes after its request gets the response', async () => {
   const socket = await connected(ports.http);
   const answer = received(socket);
   socket.end('GET /v1/kv/kept?raw HTTP/1.1\r\nHost: x\r\n\r\n');
   expect(await answer).toMatch(/^HTTP\/1\.1 200 [^]*"value"$/);
 });
 
-test('blocking queries whose clients are gone, or have closed their half, do not stay', async () => {
+test('blocking queries are released when their clients disconnect or half-close', async () => {
   const index = 'GET /v1/kv/watched?index=1000000&wait=10m HTTP/1.1\r\nHost: x\r\n\r\n';
   const before = await gauge.heapBytes(agent);
   for (let round = 0; round < 10; round++) {
@@ -148,11 +148,14 @@ test('blocking queries whose clients are gone, or have closed their half, do not
   }
   await agent.request('PUT', '/v1/kv/watched', 'now');
   await stillServes();
-  await waitUntil('the heap to be what it was', async () => (await gauge.heapBytes(agent)) < before + heapNoiseBytes);
+  await waitUntil(
+    'the heap to return to its initial size',
+    async () => (await gauge.heapBytes(agent)) < before + heapNoiseBytes,
+  );
 });
 
-test('pipelined requests are answered in their order', async () => {
-  // Two requests each; no more than 128 may wait.
+test('pipelined requests are handled in order', async () => {
+  // Each iteration sends two requests, and at most 128 may be queued.
   const count = 50;
   const socket = await connected(ports.http);
   const answer = received(socket);
@@ -168,14 +171,14 @@ test('pipelined requests are answered in their order', async () => {
   await stillServes();
 });
 
-test('a client that asks on and on and never reads is not answered without end', async () => {
+test('a client that pipelines requests and never reads uses bounded memory', async () => {
   const before = residentBytes(agent);
   const value = 'x'.repeat(500_000);
   await agent.request('PUT', '/v1/kv/large', value);
   const sockets = await Promise.all(Array.from({ length: 10 }, () => connected(ports.http)));
   for (const socket of sockets) {
     socket.pause();
-    // 5 GB of answers in all.
+    // The responses total 5 GB.
     socket.write('GET /v1/kv/large HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(1_000));
   }
   for (let round = 0; round < 20; round++) await stillServes();

@@ -1,4 +1,5 @@
-// The DNS server under packets that are nearly right, over UDP and TCP: it answers on, in time, and nothing stays.
+// Fuzzes the DNS server with mutated packets over UDP and TCP. It must keep responding in time and must not leak
+// memory.
 import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -18,15 +19,15 @@ import {
 
 const ports = { http: 21_710, dns: 21_711 } as const;
 const packets = fuzzRequests * 10;
-/** One in so many goes over TCP, all of a burst in one connection. */
+/** One in this many bursts is sent over a single TCP connection. */
 const tcpShare = 20;
-/** Packets sent before one that must be answered; about what a default receive buffer holds. */
+/** The packets sent before each probe, which is about what a default receive buffer holds. */
 const burst = 64;
-/** Bursts under way at the same time. */
+/** The number of concurrent bursts. */
 const parallel = 2;
-/** A kernel may drop packets, a question that must be answered like any other: it is asked again after this (ms). */
+/** The retry interval of the probe (ms), because the kernel may drop it like any other packet. */
 const askAgainMs = 500;
-/** Longest answer to a whole query (ms); a test machine may be busy. */
+/** The timeout for the probe's response (ms), with a margin for a busy machine. */
 const answerLimitMs = 20_000;
 const rounds = 10;
 const probeId = 0xbeef;
@@ -48,27 +49,30 @@ afterAll(async () => {
   gauge.close();
 });
 
-/** A question whose answer says that everything before it has been read. */
+/** A valid query whose response shows that all earlier packets have been read. */
 const probe = Buffer.concat([
   Buffer.from([probeId >> 8, probeId & 0xff, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0]),
   ...['web', 'service', 'consul'].map((label) => Buffer.concat([Buffer.of(label.length), Buffer.from(label)])),
   Buffer.from([0, 0, 33, 0, 1]),
 ]);
 
-/** Packets that the kernel threw away because the agent had not read the ones before. */
+/** Returns the number of packets that the kernel dropped because the agent's receive buffer was full. */
 function droppedPackets(): number {
   const local = `:${ports.dns.toString(16).toUpperCase().padStart(4, '0')}`;
   const rows = readFileSync('/proc/net/udp', 'utf8').split('\n');
-  // Only the agent's socket has this as its own port; the count is the last column.
+  // Only the agent's socket has this local port. The drop count is the last column.
   const row = rows.find((text) => text.trim().split(/\s+/)[1]?.endsWith(local) === true);
   return Number(row?.trim().split(/\s+/).at(-1));
 }
 
-/** Sends `sent` and the probe without waiting, until the latter is answered. @returns the number of answers */
+/**
+ * Sends `sent` and the probe, and waits for the probe's response.
+ * @returns the number of responses.
+ */
 function overUdp(socket: UdpSocket, sent: readonly Buffer[]): Promise<number> {
   return new Promise((done, fail) => {
     let answers = 0;
-    const timer = setTimeout(() => end(() => fail(new Error(`no answer in ${answerLimitMs} ms`))), answerLimitMs);
+    const timer = setTimeout(() => end(() => fail(new Error(`no response in ${answerLimitMs} ms`))), answerLimitMs);
     const again = setInterval(() => socket.send(probe), askAgainMs);
     const onMessage = (answer: Buffer): void => {
       answers++;
@@ -85,7 +89,7 @@ function overUdp(socket: UdpSocket, sent: readonly Buffer[]): Promise<number> {
   });
 }
 
-/** The same over TCP; a packet that is none ends the connection, so the probe goes over one of its own. */
+/** Sends `sent` over TCP. The probe uses a separate connection, because a malformed packet closes the first one. */
 function overTcp(sent: readonly Buffer[]): Promise<void> {
   const framed = (packet: Buffer): Buffer =>
     Buffer.concat([Buffer.of(packet.length >> 8, packet.length & 0xff), packet]);
@@ -93,7 +97,7 @@ function overTcp(sent: readonly Buffer[]): Promise<void> {
     new Promise((done, fail) => {
       let received = 0;
       const socket = connect(ports.dns, '127.0.0.1');
-      const timer = setTimeout(() => socket.destroy(new Error(`no answer in ${answerLimitMs} ms`)), answerLimitMs);
+      const timer = setTimeout(() => socket.destroy(new Error(`no response in ${answerLimitMs} ms`)), answerLimitMs);
       socket.on('data', (chunk: Buffer) => {
         received += chunk.length;
         if (until(received)) socket.destroy();
@@ -113,7 +117,7 @@ function overTcp(sent: readonly Buffer[]): Promise<void> {
 }
 
 test(
-  `${packets} packets made of ${recordedQueries.length} queries`,
+  `survives ${packets} packets derived from ${recordedQueries.length} queries`,
   async () => {
     const workers = await Promise.all(
       Array.from({ length: parallel }, async (_, at) => {
@@ -153,7 +157,7 @@ test(
       for (const { socket } of workers) socket.close();
       const seconds = (performance.now() - started) / 1000;
       console.log(
-        `fuzz-dns: seed ${fuzzSeed}, ${sent} packets in ${seconds.toFixed(0)} s, ${answers} answers over UDP, ` +
+        `fuzz-dns: seed ${fuzzSeed}, ${sent} packets in ${seconds.toFixed(0)} s, ${answers} responses over UDP, ` +
           `${droppedPackets()} dropped by the kernel; ` +
           `heap after collection (MB): ${heaps.map((bytes) => (bytes / 2 ** 20).toFixed(1)).join(' ')}; ` +
           `resident ${(residentBytes(agent) / 2 ** 20).toFixed(0)} MB`,

@@ -1,5 +1,5 @@
-// A member of a gossip pool under packets and streams that are nearly right, plain and encrypted: it neither trips nor
-// grows nor lets its event loop wait, and answers all the while. PORTOLAN_FUZZ=1000000 for ten million packets.
+// Fuzzes a gossip member with mutated packets and streams, both plain and encrypted. It must keep responding and must
+// not crash, leak memory or block its event loop. PORTOLAN_FUZZ=1000000 sends ten million packets.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
@@ -25,21 +25,21 @@ import { SystemRandom } from '../../src/platform/system-random.ts';
 import { silentLogger } from '../helpers/logger.ts';
 import { Draw, expectLevel, fuzzLimitMs, fuzzRequests, fuzzSeed, trippedOver } from './support/fuzz.ts';
 
-/** Half of them plain, half encrypted. */
+/** The packets of each run. There is one plain run and one encrypted run. */
 const packets = fuzzRequests * 5;
-/** What Node reads from a socket before timers and other sockets have their turn. */
+/** The number of packets that Node.js reads from a socket before it serves timers and other sockets. */
 const packetsPerTurn = 32;
-/** One in so many is a stream. */
+/** One in this many inputs is a stream. */
 const streamShare = 50;
-/** Longest time that the event loop may be kept busy in one turn, ms that its thread was running. */
+/** The maximum CPU time of one event loop iteration (ms). */
 const turnLimitMs = 50;
-/** From so many packets on it says how far it is. */
+/** Runs with at least this many packets print their progress. */
 const longRun = 1_000_000;
 const rounds = 10;
 const key = new Uint8Array(16).fill(5);
 const noBytes = new Uint8Array();
 const own: Endpoint = { address: '10.0.0.1', port: 7946 };
-/** Peers that the packets come from. */
+/** The number of source addresses. */
 const senders = 16;
 const honest: Endpoint = { address: '10.0.9.9', port: 7946 };
 
@@ -65,7 +65,10 @@ const recorded = (transport: 'udp' | 'tcp'): readonly Uint8Array[] =>
 const wholePackets = recorded('udp');
 const streams = recorded('tcp');
 const plainSecurity: Security = { keyring: undefined, verifyIncoming: false, verifyOutgoing: false, label: noBytes };
-/** The messages inside them, which a wrong byte further out would hide. */
+/**
+ * The messages inside the packets. They are mutated separately, because a corrupt outer layer would prevent their
+ * parsing.
+ */
 const messages = wholePackets.flatMap((packet) => {
   const found: Uint8Array[] = [];
   openPacket(
@@ -77,16 +80,16 @@ const messages = wholePackets.flatMap((packet) => {
   return found;
 });
 
-/** Time that the thread of the event loop has been running, whatever else this machine does, ms. */
+/** Returns the CPU time of the main thread (ms), which does not depend on other load. */
 function threadMs(): number {
   return Number(readFileSync(`/proc/self/task/${process.pid}/schedstat`, 'utf8').split(' ')[0]) / 1e6;
 }
 
-/** A network of one member, into which the test puts what it likes. */
+/** A fake network with one member, into which the test injects packets and streams. */
 class Wire {
   onPacket: (packet: Uint8Array, from: Endpoint) => void = () => {};
   onStream: (stream: Stream) => void = () => {};
-  /** What the member sends to the honest peer. */
+  /** Receives the packets that the member sends to the well-behaved peer. */
   onAnswer: (packet: Uint8Array) => void = () => {};
   readonly datagrams: DatagramNetwork = {
     bind: async (local, onPacket) => {
@@ -108,7 +111,7 @@ class Wire {
     },
   };
 
-  /** Somebody connects, sends these pieces and waits for the end. */
+  /** Simulates a peer that connects, sends these chunks and half-closes. */
   connect(pieces: readonly Uint8Array[], remote: Endpoint): void {
     let events: StreamEvents | undefined;
     let isClosed = false;
@@ -161,7 +164,7 @@ class Fuzzer {
     return [stream.subarray(0, cut), stream.subarray(cut)];
   }
 
-  /** Messages that are nearly right in layers that are right. */
+  /** Returns mutated messages inside valid outer layers. */
   #wrapped(): Uint8Array {
     const draw = this.#draw;
     const parts = Array.from({ length: 1 + draw.integer(3) }, () => {
@@ -182,7 +185,7 @@ class Fuzzer {
   }
 }
 
-/** Lines that say that the member tripped over itself. */
+/** Returns a logger that collects the lines that indicate an internal error. */
 function watchingLogger(tripped: string[]): Logger {
   const watch = (message: string, fields: object = {}): void => {
     const text = `${message} ${Object.values(fields).map(String).join(' ')}`;
@@ -220,8 +223,8 @@ const sealedFor = (keyring: Keyring | undefined, packet: Uint8Array, draw: Draw)
 describe.each([
   ['plain', undefined],
   ['encrypted', new Keyring([key])],
-] as const)('a member of a pool, %s,', (kind, keyring) => {
-  test('survives what is nearly right', { timeout: fuzzLimitMs }, async () => {
+] as const)('a gossip member (%s)', (kind, keyring) => {
+  test('survives mutated packets and streams', { timeout: fuzzLimitMs }, async () => {
     const draw = new Draw(fuzzSeed);
     const wire = new Wire();
     const tripped: string[] = [];
@@ -249,13 +252,13 @@ describe.each([
           if (draw.integer(streamShare) === 0) wire.connect(fuzzer.stream(), from);
           else wire.onPacket(fuzzer.packet(), from);
         }
-        // Whoever asks in the midst of it has an answer at once.
+        // A valid ping must be acknowledged immediately, even during the fuzzing.
         const request = { SeqNo: ++sequence, Node: 'subject', SourceAddr: null, SourcePort: 0, SourceNode: '' };
         wire.onPacket(sealedFor(keyring, encodeMessage(messageType.ping, ping, request), draw), honest);
-        if (answered !== sequence) throw new Error(`ping ${sequence} has no answer; seed ${fuzzSeed}`);
+        if (answered !== sequence) throw new Error(`ping ${sequence} was not acknowledged; seed ${fuzzSeed}`);
         await turn();
         const nowMs = threadMs();
-        // The first turn compiles the member and the fuzzer: that tells of the machine, not of the packets.
+        // The first iteration is excluded, because it measures JIT compilation and not packet handling.
         const tookMs = sequence === 1 ? 0 : nowMs - busyMs;
         if (tookMs > longest.ms) Object.assign(longest, { ms: tookMs, at: sequence });
         busyMs = nowMs;
@@ -263,21 +266,23 @@ describe.each([
       collect();
       heaps.push(process.memoryUsage().heapUsed);
       if (packets >= longRun)
-        console.log(`gossip fuzz, ${kind}: round ${round + 1} of ${rounds}, longest turn ${longest.ms.toFixed(1)} ms`);
+        console.log(
+          `gossip fuzz, ${kind}: round ${round + 1} of ${rounds}, longest iteration ${longest.ms.toFixed(1)} ms`,
+        );
       busyMs = threadMs();
     }
     console.log(
-      `gossip fuzz, ${kind}: ${packets} packets and streams, ${serf.members().length} members, longest turn ` +
+      `gossip fuzz, ${kind}: ${packets} packets and streams, ${serf.members().length} members, longest iteration ` +
         `${longest.ms.toFixed(1)} ms, heap ${heaps.map((bytes) => (bytes / 2 ** 20).toFixed(0)).join(' ')} MB; seed ${fuzzSeed}`,
     );
     expect(tripped.slice(0, 3), `seed ${fuzzSeed}`).toEqual([]);
     expect(serf.state).toBe('alive');
-    expect(longest.ms, `turn ${longest.at}, seed ${fuzzSeed}`).toBeLessThan(turnLimitMs);
+    expect(longest.ms, `iteration ${longest.at}, seed ${fuzzSeed}`).toBeLessThan(turnLimitMs);
     expectLevel(heaps);
     await serf.shutdown();
   });
 
-  test('hears others while one floods it', async () => {
+  test('receives messages from other peers while one peer floods it', async () => {
     const draw = new Draw(fuzzSeed);
     const wire = new Wire();
     const heard: string[] = [];
@@ -289,7 +294,7 @@ describe.each([
       ]);
     const flood = sealedFor(keyring, makeCompound(Array.from({ length: 20 }, (_, i) => event(`flood ${i}`, 1))), draw);
     for (let i = 0; i < 100; i++) {
-      // Far more than the queue holds, before the one message that matters.
+      // Send far more than the queue holds before the message that must arrive.
       for (let copy = 0; copy < 200; copy++) wire.onPacket(flood, { address: '10.0.1.1', port: own.port });
       wire.onPacket(sealedFor(keyring, event(`honest ${i}`, i + 2), draw), honest);
       for (let turns = 0; turns < 20 && !heard.includes(`honest ${i}`); turns++) {

@@ -1,5 +1,5 @@
-// Every route of the HTTP server under requests that are nearly right: each is answered in time, none trips the
-// program, and what they leave behind is gone when the records are.
+// Fuzzes every HTTP route with mutated requests. Each must get a timely response without an internal error, and memory
+// must be released when the records are deleted.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
@@ -19,11 +19,11 @@ import { RawHttp } from './support/raw-http.ts';
 
 const ports = { http: 21_700, dns: 21_701 } as const;
 const token = '5ec2e7a0-0000-4000-8000-00000000dead';
-/** Requests that are under way at the same time. */
+/** The number of concurrent requests. */
 const parallel = 8;
-/** Longest answer to a request that need not wait for anything (ms); a test machine may be busy. */
+/** The timeout of a non-blocking request (ms), with a margin for a busy machine. */
 const answerLimitMs = 20_000;
-/** How long one that may wait is given before the client hangs up (ms). */
+/** How long the client waits for a request that may block before it disconnects (ms). */
 const patienceMs = 100;
 /** How often the heap is measured in a run. */
 const rounds = 10;
@@ -61,18 +61,18 @@ async function call(method: string, path: string, body?: unknown): Promise<unkno
 const list = async <T>(path: string): Promise<readonly T[]> => ((await call('GET', path)) ?? []) as readonly T[];
 const part = (name: string): string => encodeURIComponent(name);
 
-/** Two looks of the leader at its members, or one full sync of the agent, ms. */
+/** Enough for two member reconciliations by the leader, or one full sync by the agent (ms). */
 const repairLimitMs = 150_000;
 
 /** Deletes every record that requests may have made. */
 async function clear(): Promise<void> {
-  // The agent's own tokens may be anything by now, and then it registers nothing.
+  // The fuzzer may have replaced the agent's tokens, which would prevent it from registering anything.
   for (const name of ['default', 'agent', 'agent_master', 'replication']) {
     await call('PUT', `/v1/agent/token/${name}`, { Token: name === 'agent' ? token : '' });
   }
   await call('PUT', '/v1/agent/maintenance?enable=false');
   for (const id of Object.keys((await call('GET', '/v1/agent/services')) as object)) {
-    // A sidecar may have gone with its service.
+    // A sidecar may already have been removed with its service.
     await agent.request('PUT', `/v1/agent/service/deregister/${part(id)}?token=${token}`);
   }
   for (const id of Object.keys((await call('GET', '/v1/agent/checks')) as object)) {
@@ -94,7 +94,7 @@ async function clear(): Promise<void> {
   for (const { ID } of await list<{ ID: string }>('/v1/connect/intentions')) {
     await call('DELETE', `/v1/connect/intentions/${ID}`);
   }
-  // In the order in which they let go of each other.
+  // Entries that refer to others are deleted first.
   for (const kind of [
     'ingress-gateway',
     'terminating-gateway',
@@ -105,7 +105,7 @@ async function clear(): Promise<void> {
     'proxy-defaults',
   ]) {
     for (const { Name } of await list<{ Name: string }>(`/v1/config/${kind}`)) {
-      // One that another entry holds on to goes in a later round.
+      // An entry that is still referenced is deleted in a later round.
       await agent.request('DELETE', `/v1/config/${kind}/${part(Name)}?token=${token}`);
     }
   }
@@ -126,7 +126,7 @@ async function clear(): Promise<void> {
 }
 
 test(
-  `${fuzzRequests} requests over ${routes.length} routes`,
+  `survives ${fuzzRequests} requests over ${routes.length} routes`,
   async () => {
     expect(routes.length).toBeGreaterThan(100);
     const heaps: number[] = [];
@@ -145,11 +145,11 @@ test(
         statuses.set(status, (statuses.get(status) ?? 0) + 1);
         const about = (): string => `seed ${fuzzSeed}, request ${sent}: ${bytes.toString('latin1').slice(0, 2_000)}`;
         if (typeof outcome === 'string') {
-          if (outcome === 'silent' && !mayWait) throw new Error(`no answer in ${answerLimitMs} ms: ${about()}`);
-          if (outcome === 'closed' && !mayWait) throw new Error(`closed without an answer: ${about()}\n${agent.log}`);
+          if (outcome === 'silent' && !mayWait) throw new Error(`no response in ${answerLimitMs} ms: ${about()}`);
+          if (outcome === 'closed' && !mayWait) throw new Error(`closed without a response: ${about()}\n${agent.log}`);
         } else if (outcome.status >= 500) {
           const text = outcome.body.toString();
-          if (trippedOver.test(text)) throw new Error(`tripped: ${text.slice(0, 500)}\n${about()}`);
+          if (trippedOver.test(text)) throw new Error(`internal error: ${text.slice(0, 500)}\n${about()}`);
         }
       }
     };
@@ -178,7 +178,7 @@ test(
     await call('PUT', '/v1/agent/service/register', { Name: 'after', Port: 80 });
     let seen: unknown;
     await waitUntil(
-      () => `it to serve as before; without a token: ${JSON.stringify(seen)}; seed ${fuzzSeed}`,
+      () => `the agent to serve DNS again; without a token: ${JSON.stringify(seen)}; seed ${fuzzSeed}`,
       async () => {
         if ((await agent.dns('after.service.consul', 'SRV')).length === 1) return true;
         const paths = [
@@ -190,7 +190,7 @@ test(
         seen = await Promise.all(paths.map(async (path) => [path, (await agent.get(path)).text]));
         return false;
       },
-      // What requests wrote over what the agent and its leader say of the node is put right within a minute or two.
+      // The agent and the leader take up to two minutes to repair node records that the fuzzer overwrote.
       repairLimitMs,
     );
   },

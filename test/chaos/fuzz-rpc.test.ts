@@ -1,5 +1,5 @@
-// Port 8300 among peers that mean harm, both ways: a server under connections that are nearly right, and a client whose
-// server answers whatever it likes. All in one process and on virtual time, so that limits of minutes cost nothing.
+// Fuzzes the RPC port (8300) in both directions: a server receives mutated connections, and a client receives arbitrary
+// responses. The tests run in one process on virtual time, so long timeouts cost nothing.
 import { connect as connectTcp } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { setFlagsFromString } from 'node:v8';
@@ -48,14 +48,14 @@ import { Draw, expectLevel, fuzzLimitMs, fuzzRequests, fuzzSeed, trippedOver } f
 import { absurdValue, bentConnection, bentRaft, connectionFrom, HostileServer } from './support/hostile-rpc.ts';
 import { type RecordedCall, recordedCalls, recordedRaft, recordedSnapshots } from './support/recorded-rpc.ts';
 
-/** Parts of a run, with a measurement of the heap after each. */
+/** The number of rounds. The heap is measured after each. */
 const rounds = 8;
-/** An input takes this much of the processor at most (ms); usual are some hundredths. */
+/** The maximum CPU time per input (ms). A typical input takes a few hundredths of a millisecond. */
 const inputLimitMs = 500;
-/** What an agent at rest should not do at once (ms); told, as a busy machine does it too. */
+/** Inputs that take longer (ms) are reported but do not fail the test, because a busy machine causes them too. */
 const noticeableMs = 50;
 const victim = '10.0.0.77';
-/** How finely time passes where both ends of a connection must keep up with each other (ms). */
+/** The step of virtual time when both ends of a connection must make progress (ms). */
 const stepMs = 5_000;
 
 setFlagsFromString('--expose-gc');
@@ -66,7 +66,7 @@ const methods: Readonly<Record<string, { readonly request: Shape<unknown>; reado
   ...insecureMethods,
 } as never;
 
-/** Measures what inputs cost, and tells at the end. */
+/** Measures the cost of each input and reports the results at the end. */
 class Meter {
   readonly #name: string;
   readonly heaps: number[] = [];
@@ -124,17 +124,17 @@ afterEach(() => {
   expect(unhandled, `seed ${fuzzSeed}`).toEqual([]);
 });
 
-/** Everything crosses until nothing moves, promises included. */
+/** Delivers bytes and runs promises until there is no more activity. */
 async function settle(clock: VirtualClock, streams: readonly MemoryStream[], pieceBytes?: number): Promise<void> {
   for (let still = 0; still < 3;) {
     await clock.advance(0);
     still = streams.flatMap((one) => [one.step(pieceBytes), one.peer.step(pieceBytes)]).includes(true) ? 0 : still + 1;
   }
-  // Compression works beside the event loop, and needs its turns.
+  // Compression runs in the thread pool and needs real event loop iterations.
   await new Promise((resolve) => setImmediate(resolve));
 }
 
-/** Time goes by while everything crosses. */
+/** Advances virtual time while delivering bytes. */
 async function pass(clock: VirtualClock, streams: readonly MemoryStream[], ms: number): Promise<void> {
   for (let left = ms; left > 0; left -= stepMs) {
     await clock.advance(Math.min(left, stepMs));
@@ -145,7 +145,7 @@ async function pass(clock: VirtualClock, streams: readonly MemoryStream[], ms: n
 describe('shapes', () => {
   const inputs = fuzzRequests * 4;
   test(
-    `read ${inputs} bent bodies of ${recordedCalls.length} calls, or say what is wrong with them`,
+    `decode ${inputs} mutated bodies of ${recordedCalls.length} calls or throw a decoding error`,
     () => {
       const draw = new Draw(fuzzSeed);
       const meter = new Meter('shapes');
@@ -177,7 +177,7 @@ describe('shapes', () => {
   );
 });
 
-/** A server with all its doors, alone, and in memory. */
+/** Creates a single in-memory server with all its RPC protocols. */
 function wholeServer() {
   const clock = new VirtualClock();
   const store = new StateStore();
@@ -200,7 +200,7 @@ function wholeServer() {
   const transport = new NetworkTransport({
     clock,
     logger: silentLogger,
-    dial: () => Promise.reject(new Error('nobody there')),
+    dial: () => Promise.reject(new Error('unreachable')),
   });
   const logger = silentLogger;
   const rpc = createRpcServer({ shapes: serverMethods, handler: server.rpc.handler, logger, clock });
@@ -223,13 +223,13 @@ function wholeServer() {
 describe('a server', () => {
   const connections = Math.ceil(fuzzRequests / 2);
   test(
-    `serves others while ${connections} hostile connections come`,
+    `keeps serving valid clients during ${connections} hostile connections`,
     async () => {
       const draw = new Draw(fuzzSeed);
       const meter = new Meter('server');
       let answered = 0;
       for (let round = 1; round <= rounds; round++) {
-        // What a bent call that is none the less valid has written must not be taken for a leak.
+        // Each round uses a new server, so that writes by mutated but valid calls are not mistaken for a leak.
         const { clock, server, acceptor } = wholeServer();
         await server.start();
         const streams: MemoryStream[] = [];
@@ -261,7 +261,7 @@ describe('a server', () => {
           if (trippedOver.test(said)) {
             throw new Error(`seed ${fuzzSeed}: ${sent.toString('hex')}\n${/[ -~]*$/.exec(said)?.[0]}`);
           }
-          // Some stay for a while.
+          // Some connections stay open for a while.
           if (draw.chance(0.5)) near.destroy();
           else if (draw.chance(0.3)) near.end();
           streams.push(near);
@@ -282,7 +282,7 @@ describe('a server', () => {
         for (const stream of [...streams, ...ours]) stream.destroy();
         await settle(clock, [...streams, ...ours]);
         pool.close();
-        // Closed connections are gone at once, and the waits of their callers with them.
+        // Closed connections and their blocking queries must be released.
         expect(acceptor.connectionCount, `seed ${fuzzSeed}`).toBe(0);
         await clock.advance(60_000);
         expect(server.blockingQueries, `seed ${fuzzSeed}`).toBe(0);
@@ -297,13 +297,13 @@ describe('a server', () => {
   );
 });
 
-/** A time of a call that waits for a change, its jitter, the time that every call has, and that for looking elsewhere. */
+/** The maximum wait of a blocking query with jitter, plus the RPC timeout, plus the time for retrying other servers. */
 const callLimitMs = 600_000 * (1 + 1 / 16) + 60_000 + 20_000;
 
 describe('a client', () => {
   const calls = Math.ceil(fuzzRequests / 10);
   test(
-    `ends ${calls} calls in time, whatever the servers answer`,
+    `completes ${calls} calls in time regardless of the servers' responses`,
     async () => {
       const draw = new Draw(fuzzSeed);
       const meter = new Meter('client');
@@ -358,7 +358,7 @@ describe('a client', () => {
               if (state.outcome === 'waiting') await clock.advance(stepMs);
             }
           });
-          expect(state.outcome, `seed ${fuzzSeed}: ${method} goes on for ever`).not.toBe('waiting');
+          expect(state.outcome, `seed ${fuzzSeed}: ${method} never completes`).not.toBe('waiting');
           if (state.outcome === 'answered') fine++;
           else if (!(state.outcome instanceof CallError) || trippedOver.test(state.outcome.message)) {
             throw new Error(`seed ${fuzzSeed}: ${method}`, { cause: state.outcome });
@@ -367,7 +367,7 @@ describe('a client', () => {
             if (streams[gone]!.closed) streams.splice(gone, 1);
             else gone++;
           }
-          // A server that breaks every connection must not leave them behind.
+          // Connections that the server breaks must not accumulate.
           expect(streams.length, `seed ${fuzzSeed}`).toBeLessThan(openConnectionsMax);
         }
         router.stop();
@@ -383,7 +383,7 @@ describe('a client', () => {
   );
 });
 
-/** A router whose calls are only dialled. */
+/** Creates a router whose calls only dial the server. */
 function createRouterOver(clock: VirtualClock, draw: Draw, dialled: (to: RpcServerAddress) => Promise<void>) {
   const router = createRouter({
     clock,
@@ -411,7 +411,7 @@ function createRouterOver(clock: VirtualClock, draw: Draw, dialled: (to: RpcServ
   };
 }
 
-/** To three servers, with some that are on their way out. */
+/** Allows for three servers and for connections that are closing. */
 const openConnectionsMax = 40;
 
 function serverMember(at: number, tags: Readonly<Record<string, string>> = {}): Member {
@@ -437,7 +437,7 @@ function serverMember(at: number, tags: Readonly<Record<string, string>> = {}): 
 describe('snapshots', () => {
   const attempts = Math.ceil(fuzzRequests / 50);
   test(
-    `of which ${attempts} are bent are restored or refused, and the server goes on`,
+    `are restored or rejected in ${attempts} mutated forms, and the server keeps running`,
     async () => {
       const draw = new Draw(fuzzSeed);
       const meter = new Meter('snapshots, restoring');
@@ -477,7 +477,7 @@ describe('snapshots', () => {
   );
 
   test(
-    `that are asked for ${attempts} times come, or their failure does`,
+    `are saved or fail in time in each of ${attempts} requests`,
     async () => {
       const draw = new Draw(fuzzSeed);
       const meter = new Meter('snapshots, saving');
@@ -527,7 +527,7 @@ describe('snapshots', () => {
   );
 });
 
-/** Lets time stand and everything else run until `work` is done. */
+/** Runs the event loop without advancing virtual time until `work` is done. */
 async function ran<T>(clock: VirtualClock, work: () => Promise<T>): Promise<T> {
   const state = { done: false };
   const result = work().finally(() => (state.done = true));
@@ -549,7 +549,7 @@ async function* inTurns(pieces: readonly Uint8Array[]): AsyncGenerator<Uint8Arra
   yield* pieces;
 }
 
-/** Another size in a header, with or without the sum that belongs to it. */
+/** Changes the size in a tar header, and usually updates the checksum to match. */
 function bentTar(draw: Draw, tar: Buffer): Buffer {
   const bent = Buffer.from(tar);
   const header = 512 * draw.integer(tar.length / 512);
@@ -562,10 +562,10 @@ function bentTar(draw: Draw, tar: Buffer): Buffer {
   return bent;
 }
 
-describe('servers that gossip names', () => {
+describe('servers discovered through gossip', () => {
   const members = fuzzRequests;
   test(
-    `are ${members} times absurd, and calls go on to the one that is not`,
+    `with invalid tags (${members} updates) do not stop calls from reaching the valid server`,
     async () => {
       const draw = new Draw(fuzzSeed);
       const meter = new Meter('gossiped servers');
@@ -581,7 +581,7 @@ describe('servers that gossip names', () => {
             asked.push(to.name);
             return;
           }
-          // Absurd ports end here and not in an exception of the network.
+          // An invalid port must produce a dial error, not an uncaught exception in the network layer.
           if (to.port < 1 || to.port > 65_535) await network.connect(to, { timeoutMs: 1_000 });
           throw new Error('dial tcp: connect: connection refused');
         });
@@ -626,7 +626,7 @@ describe('servers that gossip names', () => {
 describe('TLS', () => {
   const attempts = Math.ceil(fuzzRequests / 20);
   test(
-    `is tried ${attempts} times by who cannot, or breaks off, and works for who can`,
+    `works for a valid client after ${attempts} invalid or aborted handshakes`,
     async () => {
       const draw = new Draw(fuzzSeed);
       const meter = new Meter('TLS');
@@ -652,7 +652,7 @@ describe('TLS', () => {
         handshakeTimeoutMs: 2_000,
       });
       const listener = await network.listen({ address: '127.0.0.1', port: 0 }, (stream) => acceptor.accept(stream));
-      // What a client says first, to be bent.
+      // A real ClientHello to mutate.
       const hello = await helloOf(network);
       const dial = createRpcDialer({
         network,
@@ -682,7 +682,7 @@ describe('TLS', () => {
   );
 });
 
-/** The first bytes of a TLS client, as a listener hears them. */
+/** Captures the ClientHello of a TLS client. */
 async function helloOf(network: TcpNetwork): Promise<Buffer> {
   let heard: (bytes: Buffer) => void = () => undefined;
   const hello = new Promise<Buffer>((resolve) => (heard = resolve));
@@ -704,7 +704,7 @@ async function helloOf(network: TcpNetwork): Promise<Buffer> {
   return bytes;
 }
 
-/** Sends bytes; then ends, resets, or waits until the other side has had enough. */
+/** Sends bytes, and then half-closes or resets the connection, depending on `how`. */
 function attempt(port: number, bytes: Buffer, how: number): Promise<void> {
   return new Promise((resolve) => {
     const socket = connectTcp(port, '127.0.0.1');
@@ -718,10 +718,10 @@ function attempt(port: number, bytes: Buffer, how: number): Promise<void> {
   });
 }
 
-describe('between servers', () => {
+describe('the Raft transport', () => {
   const connections = Math.ceil(fuzzRequests / 2);
   test(
-    `${connections} hostile connections stop no server`,
+    `survives ${connections} hostile connections`,
     async () => {
       const draw = new Draw(fuzzSeed);
       const meter = new Meter('raft, accepting');
@@ -733,7 +733,7 @@ describe('between servers', () => {
         const transport = new NetworkTransport({
           clock,
           logger: silentLogger,
-          dial: () => Promise.reject(new Error('nobody there')),
+          dial: () => Promise.reject(new Error('unreachable')),
         });
         const failures: Error[] = [];
         const node = await RaftNode.start({
@@ -755,7 +755,7 @@ describe('between servers', () => {
           log: await SegmentedLog.open({ disk, directory: 'raft/log', logger: silentLogger }),
           stable: await FileStableStore.open(disk, 'raft', 'term'),
           snapshots: await DirectorySnapshotStore.open({ disk, directory: 'raft/snapshots', clock }),
-          // What a leader has committed is the leader's business, and not that of this test.
+          // This test does not check the content of committed entries.
           stateMachine: {
             apply: () => null,
             snapshot: async function* snapshot() {},
@@ -766,7 +766,8 @@ describe('between servers', () => {
           transport,
           onFailure: (error) => failures.push(error),
         });
-        // Alone it leads; among three that never answer it follows whoever speaks.
+        // A single node becomes the leader. With two unreachable peers, it follows any node that claims to be the
+        // leader.
         const alone = round % 2 === 0;
         await node
           .bootstrap({
@@ -811,10 +812,10 @@ describe('between servers', () => {
 
   const calls = Math.ceil(fuzzRequests / 10);
   test(
-    `${calls} requests end in time, whatever the others answer`,
+    `completes ${calls} requests in time regardless of the peers' responses`,
     async () => {
       const draw = new Draw(fuzzSeed);
-      const meter = new Meter('raft, asking');
+      const meter = new Meter('raft, sending');
       const handled: Parameters<NetworkTransport['call']>[1][] = [];
       const decoder = new NetworkTransport({
         clock: new VirtualClock(),

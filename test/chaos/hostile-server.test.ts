@@ -1,5 +1,5 @@
-// A client agent whose only server means harm: it is in gossip as a server should be, and on port 8300 it answers what
-// it likes. What the agent knows by itself it goes on telling, everything else fails and says so, and nothing piles up.
+// Runs a client agent whose only server gossips normally but sends arbitrary responses on the RPC port. Local endpoints
+// must keep working, other requests must fail with a message, and memory must not leak.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { consulServerTags, consulSettings, createSerf, lanProfile, type Serf } from '../../src/gossip/index.ts';
 import type { Stream, StreamListener } from '../../src/interfaces/index.ts';
@@ -28,16 +28,16 @@ const ports = { http: 21_930, dns: 21_931 } as const;
 const clientSerfPort = 21_932;
 const serverSerfPort = 21_933;
 const serverPort = 21_934;
-/** How long the agent must stand it (ms). */
+/** The duration of the test (ms). */
 const attackMs = Math.min(60_000, 5_000 + fuzzRequests);
 const rounds = 6;
-/** Callers of what only servers know; many wait in vain at a time. */
+/** The number of concurrent API clients whose requests need a server. Many of them are blocked at any time. */
 const askers = 32;
-/** What the agent knows by itself comes within this (ms), whatever the rest of the machine does. */
+/** The time limit for local endpoints (ms), with a margin for a busy machine. */
 const localLimitMs = 10_000;
-/** The longest that a call may take: its time, that for another try, and some for a busy machine (ms). */
+/** The time limit for an RPC (ms): its timeout, one retry and a margin for a busy machine. */
 const callLimitMs = 90_000;
-/** The largest answers that are read at all, twice, beside what an agent needs. */
+/** Twice the largest response that the agent reads, plus its normal memory. */
 const residentBytesMax = 900 * 2 ** 20;
 
 const draw = new Draw(fuzzSeed);
@@ -61,7 +61,7 @@ let listener: StreamListener;
 let serf: Serf;
 let connections = 0;
 
-/** The recorded call that a request is of. */
+/** Returns a recorded call with the same method as the request. */
 function recordedFor(request: Buffer): RecordedCall | undefined {
   const method = /ServiceMethod.([A-Z][A-Za-z]+\.[A-Za-z]+)/.exec(request.toString('latin1'))?.[1];
   const same = recordedCalls.filter((call) => call.method === method);
@@ -106,7 +106,7 @@ beforeAll(async () => {
   await serf.start();
   await agent.launch();
   await waitUntil(
-    () => `the agent to know its server\n${agent.log}`,
+    () => `the agent to discover its server\n${agent.log}`,
     async () => {
       const members = await agent.get('/v1/agent/members').catch(() => undefined);
       return Array.isArray(members?.json) && members.json.length === 2;
@@ -122,7 +122,7 @@ afterAll(async () => {
   gauge.close();
 });
 
-/** @returns the answer's status and text, and how long it took (ms). */
+/** @returns the response and its latency (ms). */
 async function timed(method: string, path: string, body?: unknown) {
   const startMs = performance.now();
   const answer = await agent.request(method, path, body);
@@ -130,7 +130,7 @@ async function timed(method: string, path: string, body?: unknown) {
 }
 
 test(
-  `stands ${attackMs / 1000} s of a hostile server`,
+  `survives ${attackMs / 1000} s with a hostile server`,
   async () => {
     const untilMs = performance.now() + attackMs;
     const heaps: number[] = [];
@@ -161,7 +161,7 @@ test(
         if (status < 400) outcomes.answered++;
         else {
           outcomes.failed++;
-          // A key that is not there is told by the status alone.
+          // A missing key is reported with a status and no body.
           if (status !== 404) expect(text.trim(), `${method} ${path}`).not.toBe('');
         }
         expect(text.slice(0, 100_000), `${method} ${path}, seed ${fuzzSeed}`).not.toMatch(trippedOver);
@@ -180,7 +180,7 @@ test(
           ['PUT', `/v1/agent/service/deregister/web-${(at + 1) % 5}`, undefined],
         ] as const) {
           const { status, text, ms } = await timed(method, path, body);
-          // To take away what was not there yet is no success.
+          // Deregistering a service that does not exist yet fails.
           if (!path.includes('deregister')) expect(status, `${method} ${path}: ${text}`).toBe(200);
           localLongestMs = Math.max(localLongestMs, ms);
           local++;

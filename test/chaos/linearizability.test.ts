@@ -1,6 +1,6 @@
-// Histories of concurrent clients through random servers, while servers are killed, frozen, cut off and out of disk:
-// each history must be one that a single KV store could have told. PORTOLAN_HISTORIES asks for more of them,
-// PORTOLAN_SEED for the same faults and clients again, PORTOLAN_PEERS for servers of the other kind.
+// Checks that the histories of concurrent KV clients are linearizable while servers are killed, paused, partitioned or
+// out of disk space. PORTOLAN_HISTORIES sets the number of histories, PORTOLAN_SEED repeats a run, and PORTOLAN_PEERS
+// selects the server implementation.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { Random } from '../../src/interfaces/index.ts';
 import { Cluster, type Kind, type Member } from '../helpers/agents/cluster.ts';
@@ -14,22 +14,24 @@ import { checkHistory } from './support/linearizability.ts';
 
 const histories = countFrom('PORTOLAN_HISTORIES', 200);
 const seed = seedOr(1 + (Date.now() % 1_000_000));
-/** Histories at the same time, each with keys of its own. */
+/** The number of concurrent histories, each with its own keys. */
 const atOnce = 5;
 const clients = 4;
 const rounds = Math.ceil(histories / atOnce);
-/** One round: the load begins, the fault comes and goes, the load ends (ms). */
+/** The timing of a round (ms): the load starts, the fault is injected and repaired, and the load ends. */
 const faultAfterMs = 400;
 const faultMs = 1_600;
 const loadMs = 3_500;
-/** From the end of a fault until all servers are one cluster again (ms). */
+/** The time limit for the cluster to recover after a fault (ms). */
 const recoveryLimitMs = 60_000;
-/** How often a round is played until its clients were answered: a busy machine may take all its time for an election. */
+/**
+ * The maximum attempts per round until clients get responses. On a busy machine, an election can take a whole round.
+ */
 const playsMax = 4;
 const diskMegabytes = 64;
-/** More than a log has room for without asking the disk. */
+/** Larger than the space that the Raft log has preallocated. */
 const longValueBytes = 300_000;
-/** A server may give up when it cannot write; its supervisor starts it again after this (ms). */
+/** A server may exit when it cannot write. Its supervisor restarts it after this delay (ms). */
 const restartMs = 500;
 
 const needs = clusterNeeds('chaos: linearizability');
@@ -40,7 +42,7 @@ interface Scene {
   readonly random: Random;
 }
 
-/** Does harm and returns what ends it. */
+/** Injects a fault and returns a function that repairs it. */
 type Fault = (scene: Scene) => Promise<() => Promise<void>>;
 
 const anyServer = ({ cluster, random }: Scene): Member =>
@@ -52,27 +54,27 @@ const faults: Readonly<Record<string, Fault>> = {
     await leader.kill();
     return async () => leader.start();
   },
-  'kill -9 of any server, started again at once': async (scene) => {
+  'kill -9 of any server, restarted immediately': async (scene) => {
     const victim = anyServer(scene);
     await victim.kill();
     victim.start();
     return async () => undefined;
   },
-  'a frozen leader': async ({ cluster }) => {
+  'a paused leader': async ({ cluster }) => {
     const leader = await cluster.leader();
     leader.pause();
     return async () => leader.resume();
   },
-  'a frozen server': async (scene) => {
+  'a paused server': async (scene) => {
     const victim = anyServer(scene);
     victim.pause();
     return async () => victim.resume();
   },
-  'a leader that is cut off': async ({ cluster }) => {
+  'a partitioned leader': async ({ cluster }) => {
     cluster.network.isolate((await cluster.leader()).host);
     return async () => cluster.network.heal();
   },
-  'servers that are all cut off': async ({ cluster }) => {
+  'a partition between all servers': async ({ cluster }) => {
     cluster.network.partition(...cluster.servers.map(({ host }) => [host]));
     return async () => cluster.network.heal();
   },
@@ -92,7 +94,7 @@ const faults: Readonly<Record<string, Fault>> = {
 
 function fillDisk({ disks }: Scene, victim: Member, leader: Member): () => Promise<void> {
   disks.get(victim)!.fill();
-  // The clients' short writes would all fit into the room that the log has made ahead.
+  // The clients' small writes would all fit into the log's preallocated space.
   leader.put('/v1/kv/long', 'x'.repeat(longValueBytes)).catch(() => undefined);
   return async () => disks.get(victim)!.free();
 }
@@ -104,7 +106,7 @@ describe.skipIf(needs === undefined).each(wantedKinds())('histories of three %s 
 
   beforeAll(async () => {
     const network = new Network();
-    // With DEBUG each request has its line in the log, and no read would be given a remembered answer.
+    // At DEBUG level every request is logged, which disables the response cache.
     const serverConfig = { bootstrap_expect: 3, log_level: 'INFO' };
     const cluster = new Cluster({ network, consul: needs!.consul, serverConfig });
     const disks = new Map<Member, Disk>();
@@ -123,11 +125,14 @@ describe.skipIf(needs === undefined).each(wantedKinds())('histories of three %s 
   const names = Object.keys(faults);
   const schedule = Array.from({ length: rounds }, (_, round) => ({ round, fault: names[round % names.length]! }));
 
-  /** Plays a round and checks its histories. @returns how many answers a client got on average */
+  /**
+   * Runs a round and checks its histories.
+   * @returns the average number of responses per client.
+   */
   async function play(round: number, fault: string, attempt: number): Promise<number> {
     const { cluster } = scene;
     const count = Math.min(atOnce, histories - round * atOnce);
-    // Made while the servers are well.
+    // Create the sessions while the servers are healthy.
     const sessions = await Promise.all(
       Array.from({ length: count * clients }, (_, at) => createSession(cluster.servers[at % cluster.servers.length]!)),
     );
@@ -160,13 +165,13 @@ describe.skipIf(needs === undefined).each(wantedKinds())('histories of three %s 
 
   const timeout = playsMax * recoveryLimitMs;
   test.each(schedule)(`round $round: $fault (seed ${seed})`, { timeout }, async ({ round, fault }) => {
-    // A round in which nobody is answered proves nothing.
+    // A round without responses proves nothing.
     let answers = 0;
     for (let attempt = 0; attempt < playsMax && answers <= 1; attempt++) answers = await play(round, fault, attempt);
     expect(answers).toBeGreaterThan(1);
   });
 
-  test.runIf(rounds >= names.length)('the full disks were met', () => {
+  test.runIf(rounds >= names.length)('at least one server ran out of disk space', () => {
     expect(scene.cluster.servers.some(({ log }) => log.includes('no space left on device'))).toBe(true);
   });
 });

@@ -1,5 +1,4 @@
-// The network that clusters of tests live in does what it says: cables are cut and mended, disks fill, and what a run
-// that was killed has left behind is removed by the next.
+// Tests the namespace network that test clusters run in: partitions, full disks and cleanup after a killed run.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,7 +10,7 @@ const reason = namespacesSkipReason();
 if (reason !== undefined && process.env['CI'] === 'true') throw new Error(reason);
 if (reason !== undefined) console.log(`chaos: namespaces: ${reason} (skipped)`);
 
-/** Nobody listens there, so a host that is reached refuses. */
+/** Nothing listens on this port, so a reachable host refuses the connection. */
 const closedPort = 9;
 
 function reaches(from: Host, to: { readonly address: string }): boolean {
@@ -31,7 +30,7 @@ describe.skipIf(reason !== undefined)('a network of namespaces', () => {
 
   afterAll(() => network?.close());
 
-  test('cuts and mends cables, and never the one to the test', () => {
+  test('partitions and heals hosts, and keeps the test process reachable', () => {
     const [a, b, c] = hosts;
     const links = (): readonly boolean[] => [reaches(a, b), reaches(b, a), reaches(a, c), reaches(b, c)];
     expect(links()).toEqual([true, true, true, true]);
@@ -44,7 +43,7 @@ describe.skipIf(reason !== undefined)('a network of namespaces', () => {
     expect(links()).toEqual([true, true, true, true]);
   });
 
-  test('has no way out', () => {
+  test('has no route to the outside', () => {
     expect(hosts[0].run('ip', 'route').split('\n').filter(Boolean)).toHaveLength(1);
     expect(hosts[0].run('ip', 'route')).not.toContain('default');
   });
@@ -60,8 +59,8 @@ describe.skipIf(reason !== undefined)('a network of namespaces', () => {
     write();
   });
 
-  test('removes what a process that is gone has left behind', () => {
-    // No process has this id: it is above the kernel's highest.
+  test('removes the resources of a dead process', () => {
+    // This PID is above the kernel's maximum, so no process has it.
     const left = 'ptl-99999999-0';
     execFileSync('ip', ['netns', 'add', `${left}-a`]);
     mkdirSync(join(tmpdir(), left), { recursive: true });
@@ -71,7 +70,7 @@ describe.skipIf(reason !== undefined)('a network of namespaces', () => {
     other.close();
     expect(existsSync(join(tmpdir(), left))).toBe(false);
     expect(readdirSync('/run/netns').filter((name) => name.startsWith(left))).toEqual([]);
-    // Ended, whether or not somebody has collected it.
+    // The process has exited, whether or not it has been reaped.
     const state = existsSync(`/proc/${pid}/stat`) ? readFileSync(`/proc/${pid}/stat`, 'utf8') : 'Z';
     expect(state).toContain('Z');
   });

@@ -1,6 +1,6 @@
-// Remembered answers are those that would have been given: any stream of requests gets the same bytes from a server that
-// remembers and from one that does not, whatever changes meanwhile. PORTOLAN_STREAMS asks for more of them, PORTOLAN_SEED
-// for the same ones again.
+// A differential test of the response cache: any stream of requests must get the same bytes from a caching server and a
+// non-caching server while the state changes. PORTOLAN_STREAMS sets the number of streams, and PORTOLAN_SEED repeats a
+// run.
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { countFrom } from '../helpers/settings.ts';
@@ -9,11 +9,11 @@ import { anyStream, type ClientStream, MemorySocket, orderlyStream, watchingStre
 import { type Twin, World } from './support/http-world.ts';
 
 const streams = countFrom('PORTOLAN_STREAMS', 4_000);
-/** Streams that are sent at the same time, each over a connection of its own. */
+/** The number of concurrent streams, each on its own connection. */
 const atOnce = 400;
-/** Longest run (ms). */
+/** The test timeout (ms). */
 const limitMs = 60_000 + streams * 20;
-/** Turns of the event loop in which no server does anything, after which none will. */
+/** The servers are considered idle after this many event loop iterations without activity. */
 const quietTurns = 3;
 
 const world = new World();
@@ -35,13 +35,13 @@ async function settled(): Promise<void> {
   } while (MemorySocket.activity !== before);
 }
 
-/** What the server that does not remember says to a request that comes alone. */
+/** The non-caching server's response to a request that is sent alone. */
 interface Alone {
   readonly text: string;
-  /** Whether it closes the connection behind it. */
+  /** Whether the server closes the connection after the response. */
   readonly isLast: boolean;
 }
-/** By state of the world and request. */
+/** The expected responses by world state and request. */
 const answers = new Map<string, Map<string, Alone>>();
 
 async function learn(requests: Iterable<string>): Promise<void> {
@@ -63,7 +63,7 @@ async function learn(requests: Iterable<string>): Promise<void> {
   }
 }
 
-/** A client of the server that remembers; where it has a twin, that one does the same with the server that does not. */
+/** A client of the caching server. If it has a twin, the twin sends the same bytes to the non-caching server. */
 class Client {
   readonly stream: ClientStream;
   readonly isSlow: boolean;
@@ -74,12 +74,12 @@ class Client {
   #sentBytes = 0;
   #nextRequest = 0;
   #requestsBytes = 0;
-  /** What it sends in this round. */
+  /** The chunks to send in this round. */
   #chunks: readonly Buffer[] = [];
-  /** Requests that are whole with it. */
+  /** The requests that this round's chunks complete. */
   due: readonly string[] = [];
   #hasFinished = false;
-  /** Whether the server was to close the connection behind its last answer. */
+  /** Whether the last response should have closed the connection. */
   #isAnswered = false;
 
   constructor(stream: ClientStream, { isSlow, hasTwin }: { readonly isSlow: boolean; readonly hasTwin: boolean }) {
@@ -95,12 +95,12 @@ class Client {
     return this.#hasFinished;
   }
 
-  /** Requests that came to the server's parser. */
+  /** The number of requests that reached the server's parser. */
   get parsed(): number {
     return this.#socket.requests;
   }
 
-  /** Says what is sent in the next round. */
+  /** Selects the chunks for the next round. */
   prepare(): void {
     this.#chunks = [];
     this.due = [];
@@ -127,7 +127,7 @@ class Client {
       const bytes = this.stream.requests === null ? world.present(chunk) : chunk;
       this.#both((socket) => socket.send(bytes));
     }
-    // Who does not wait for the last answer closes right behind the question.
+    // A client that does not wait for its last response half-closes immediately after the request.
     if (this.#nextChunk < this.stream.chunks.length || this.#pause > 0) return;
     this.#hasFinished = true;
     this.#both((socket) => socket.finish());
@@ -147,8 +147,8 @@ class Client {
   }
 
   /**
-   * What has come since the last round, and what should have.
-   * @param states of the world, from the question to the answer.
+   * Returns the actual and the expected output since the last round.
+   * @param states the world states between the request and the response.
    */
   outcome(states: readonly string[]): readonly [string, string] {
     const got = this.#socket.received() + overOf(this.#socket);
@@ -162,7 +162,7 @@ class Client {
     for (const request of this.due) {
       if (this.#isAnswered) break;
       const answerIn = (state: number): Alone => answers.get(states[state]!)!.get(request)!;
-      // Each answer is of the same state as the one before, or of a later one.
+      // Each response reflects the same state as the previous one, or a later state.
       while (since < states.length - 1 && !got.startsWith(answerIn(since).text, expected.length)) since++;
       const { text, isLast } = answerIn(since);
       expected += text;
@@ -176,12 +176,12 @@ const over = '(closed)';
 const overOf = ({ isOver }: MemorySocket): string => (isOver ? over : '');
 
 /**
- * "Continue" is no answer, and comes as soon as those before are given: whoever does not wait for it may have spoilt the
- * request by then.
+ * Removes "100 Continue", whose presence depends on timing. It is sent once the earlier responses are, and by then a
+ * client that does not wait for it may have made the request invalid.
  */
 const withoutContinue = (text: string): string => text.replaceAll('HTTP/1.1 100 Continue\r\n\r\n', '');
 
-/** Something else happens than what clients do, or nothing. */
+/** Randomly changes the world, independently of the clients. */
 function change(draw: Draw): void {
   if (draw.chance(0.15)) world.write();
   if (draw.chance(0.05)) world.register();
@@ -191,14 +191,14 @@ function change(draw: Draw): void {
   if (draw.chance(0.2)) world.clock.advanceSync(1_000);
 }
 
-/** In the proportion in which they come. */
+/** Entries are repeated to weight the random choice. */
 const kinds = [anyStream, anyStream, anyStream, watchingStream, ...Array.from({ length: 6 }, () => orderlyStream)];
 
 /** @returns how many requests the parser has read. */
 async function play(seed: number, count: number): Promise<number> {
   const draw = new Draw(seed);
   world.reset();
-  // When a write comes between a question and its answer, two servers may each be right in their way.
+  // If a write occurs between a request and its response, the two servers can differ and both be correct.
   const isWrittenMeanwhile = draw.chance(0.3);
   let clients = Array.from({ length: count }, () => {
     const kind = isWrittenMeanwhile ? orderlyStream : draw.pick(kinds);
@@ -216,7 +216,7 @@ async function play(seed: number, count: number): Promise<number> {
     const states = [world.name];
     const writeAt = isWrittenMeanwhile && draw.chance(0.5) ? draw.integer(clients.length) : clients.length;
     for (const [at, client] of clients.entries()) {
-      // Some come together, others find an answer that was made meanwhile.
+      // Some requests arrive together, and others find a response that was cached in the meantime.
       if (at > 0 && draw.chance(0.1)) await turn();
       if (at === writeAt) {
         world.write();
@@ -243,14 +243,14 @@ async function play(seed: number, count: number): Promise<number> {
       client.leave();
       return false;
     });
-    // The servers hear of those who left.
+    // Let the servers process the disconnects.
     await settled();
   }
   return parsed;
 }
 
 test(
-  `${streams} streams`,
+  `${streams} streams get the same responses with and without the cache`,
   async () => {
     const before = process.cpuUsage();
     let parsed = 0;
@@ -261,19 +261,19 @@ test(
     const { answered } = remembers;
     const share = (answered - parsed) / answered;
     console.log(
-      `remembered-answers: seed ${fuzzSeed}, ${streams} streams in ${((user + system) / 1e6).toFixed(0)} s of processor time; ` +
-        `of ${answered} answers ${(share * 100).toFixed(0)} % were made for somebody else`,
+      `response-cache: seed ${fuzzSeed}, ${streams} streams in ${((user + system) / 1e6).toFixed(0)} s of CPU time; ` +
+        `of ${answered} responses ${(share * 100).toFixed(0)} % were cached or coalesced`,
     );
-    // Else little was remembered, and little shown.
+    // With fewer cache hits, the test would prove little.
     if (streams >= atOnce) expect(share).toBeGreaterThan(0.3);
   },
   limitMs,
 );
 
-// Each holds a client that reads slowly and closes its half behind a request that waits for news, or is cut off: once its
-// connection was left open, or an answer left out.
+// Regression seeds. Each has a slow reader that half-closes after a blocking query or a truncated request, which used
+// to leave the connection open or lose a response.
 test.each([300_124_000, 100_576_400, 802_760_800, 1_007_501_200])(
-  'a slow client that leaves early: %d',
+  'a slow client that half-closes early is handled correctly (seed %d)',
   async (seed) => {
     expect(await play(seed, atOnce)).toBeGreaterThan(0);
   },

@@ -1,6 +1,6 @@
-// Servers that are killed under load, replaced by others, left without a quorum, and mixed with servers of the other
-// kind. What was acknowledged stays. PORTOLAN_KILLS sets the length of the kill loop, PORTOLAN_PEERS=consul runs the same
-// scenes on real servers.
+// Kills servers under load, replaces them, loses the quorum and mixes Portolan with Consul. Acknowledged writes must
+// survive. PORTOLAN_KILLS sets the length of the kill loop, and PORTOLAN_PEERS=consul runs the same scenarios on Consul
+// servers.
 import { closeSync, openSync, readdirSync, readFileSync, readSync, statSync, writeFileSync, writeSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
@@ -16,19 +16,19 @@ import { WriteLoad } from './support/write-load.ts';
 const kills = countFrom('PORTOLAN_KILLS', 30);
 const seed = seedOr(1 + (Date.now() % 1_000_000));
 /**
- * A server that was killed answers consistent reads again this long after its start (ms). What it waits for processors
- * that others use is not counted: three servers and the test share the machine, perhaps with more.
+ * The time limit for a restarted server to serve consistent reads (ms). Time spent waiting for a CPU is not counted,
+ * because three servers, the test and possibly other work share the machine.
  */
 const recoveryLimitMs = 5_000;
-/** Clients ride out an election: servers hold their requests for 7 s (rpc_hold_timeout). */
+/** Clients do not notice an election, because servers hold their requests for 7 s (rpc_hold_timeout). */
 const electionLimitMs = 7_000;
-/** Autopilot looks every 10 s, and a server that leaves takes its time (ms). */
+/** The time limit for a membership change (ms). Autopilot runs every 10 s, and a graceful leave takes time too. */
 const changeLimitMs = 60_000;
 const quorumOfThree = 3;
 
 const needs = clusterNeeds('chaos: servers');
 
-/** Settings under which members come and go quickly, and nothing writes by itself. */
+/** Settings for fast membership changes without background writes. */
 const serverConfig = {
   bootstrap_expect: quorumOfThree,
   autopilot: { server_stabilization_time: '500ms' },
@@ -50,7 +50,7 @@ async function voters(member: Member): Promise<readonly string[]> {
   return Servers.filter(({ Voter }) => Voter).map(({ ID }) => ID);
 }
 
-/** Waits until exactly these servers vote, by the word of each. */
+/** Waits until every server reports exactly these voters. */
 async function untilVoters(servers: readonly Member[]): Promise<void> {
   const wanted = new Set(servers.map(({ nodeId }) => nodeId));
   await waitUntil(
@@ -71,9 +71,9 @@ async function raftInfo(member: Member): Promise<Readonly<Record<string, string>
   return self.Stats.raft;
 }
 
-/** Waits until every server has applied the same, and says so. */
+/** Waits until all servers have the same state. */
 async function untilEqual(servers: readonly Member[]): Promise<void> {
-  // The real one takes no snapshot while a change of the configuration is the last entry that it knows.
+  // Consul takes no snapshot while its last log entry is a configuration change.
   await waitUntil('a write', () => servers[0]!.put('/v1/kv/equal', 'now').then(Boolean, () => false), changeLimitMs);
   let states: (readonly string[])[] = [];
   const told = (): string => {
@@ -82,7 +82,7 @@ async function untilEqual(servers: readonly Member[]): Promise<void> {
       .map((other, at) => {
         const only = first.filter((line) => !other.includes(line)).slice(0, 5);
         const extra = other.filter((line) => !first.includes(line)).slice(0, 5);
-        return `${servers[0]!.name} alone:\n${only.join('\n')}\n${servers[at + 1]!.name} alone:\n${extra.join('\n')}`;
+        return `${servers[0]!.name} only:\n${only.join('\n')}\n${servers[at + 1]!.name} only:\n${extra.join('\n')}`;
       })
       .join('\n')
       .slice(0, 5_000);
@@ -96,13 +96,16 @@ async function untilEqual(servers: readonly Member[]): Promise<void> {
   );
 }
 
-/** Waits until a server serves a consistent read by itself. @returns how long that took, ms */
+/**
+ * Waits until a server responds to a consistent read.
+ * @returns the elapsed time (ms).
+ */
 async function untilAnswers(server: Member): Promise<number> {
   const startMs = performance.now();
   await waitUntil(
-    () => `${server.name} to answer\n${server.logTail}`,
+    () => `${server.name} to respond\n${server.logTail}`,
     async () => {
-      if (!server.running) throw new Error(`${server.name} ended by itself\n${server.logTail}`);
+      if (!server.running) throw new Error(`${server.name} exited unexpectedly\n${server.logTail}`);
       const answer = await server
         .request('GET', '/v1/kv/any?consistent', { timeoutMs: recoveryLimitMs })
         .catch(() => undefined);
@@ -126,7 +129,7 @@ describe.skipIf(needs === undefined).each(wantedKinds())('three %s servers', (ki
     await cluster?.close();
   });
 
-  test(`lose nothing in ${kills} kills (seed ${seed})`, { timeout: 60_000 + kills * 20_000 }, async () => {
+  test(`lose no writes in ${kills} kills (seed ${seed})`, { timeout: 60_000 + kills * 20_000 }, async () => {
     const random = new SeededRandom(seed);
     const load = new WriteLoad({ targets: () => cluster.servers.filter(({ running }) => running), prefix: 'load' });
     const recoveries: number[] = [];
@@ -149,25 +152,29 @@ describe.skipIf(needs === undefined).each(wantedKinds())('three %s servers', (ki
     );
   });
 
-  test('take a server at another address for one that is gone for good', { timeout: 180_000 }, async () => {
+  test('replace a permanently failed server with one at another address', { timeout: 180_000 }, async () => {
     const [s1, s2, gone] = cluster.servers as [Member, Member, Member];
     await s1.put('/v1/kv/before', 'kept');
     await gone.kill();
     await waitUntil(
-      'the failure to be seen',
+      'the failure to be detected',
       async () => (await memberStatus(s1, gone.name)) === 'failed',
       changeLimitMs,
     );
     const forced = await cluster.cli(s1, kind, ['force-leave', gone.name]);
     expect(forced).toMatchObject({ code: 0, stderr: '' });
-    await waitUntil('it to have left', async () => (await memberStatus(s1, gone.name)) === 'left', changeLimitMs);
+    await waitUntil(
+      'the server to have left',
+      async () => (await memberStatus(s1, gone.name)) === 'left',
+      changeLimitMs,
+    );
     await untilVoters([s1, s2]);
     const replacement = cluster.add({ name: 's4', kind, server: true });
     replacement.start();
     const now = [s1, s2, replacement];
     await untilVoters(now);
     const infos = await waitUntil(
-      'every member to say the same about raft',
+      'all servers to report the same Raft state',
       async () => {
         const found = await Promise.all(now.map(raftInfo));
         return new Set(found.map((info) => `${info['num_peers']} ${info['last_log_index']}`)).size === 1 && found;
@@ -182,7 +189,7 @@ describe.skipIf(needs === undefined).each(wantedKinds())('three %s servers', (ki
     await untilEqual(now);
   });
 
-  test('come back from the loss of the quorum by peers.json', { timeout: 180_000 }, async () => {
+  test('recover from a lost quorum with peers.json', { timeout: 180_000 }, async () => {
     const [s1, s2, s3] = cluster.servers as [Member, Member, Member];
     const load = new WriteLoad({ targets: () => cluster.servers, prefix: 'load' });
     await waitUntil('some writes', () => load.acknowledged > 200);
@@ -197,7 +204,7 @@ describe.skipIf(needs === undefined).each(wantedKinds())('three %s servers', (ki
     expect(await load.missingAt(s1)).toEqual([]);
     expect(readdirSync(join(s1.dataDir, 'raft'))).not.toContain('peers.json');
     await s1.put('/v1/kv/after', 'written');
-    // The disks of the others are lost; servers with new names take their place.
+    // The other servers' disks are lost, so servers with new names replace them.
     const others = ['s4', 's5'].map((name) => cluster.add({ name, kind, server: true }));
     for (const other of others) other.start();
     await untilVoters([s1, ...others]);
@@ -206,27 +213,31 @@ describe.skipIf(needs === undefined).each(wantedKinds())('three %s servers', (ki
     expect([s2.running, s3.running]).toEqual([false, false]);
   });
 
-  test.skipIf(kind === 'consul')('name a flipped bit in the log and never serve it', { timeout: 120_000 }, async () => {
-    const load = new WriteLoad({ targets: () => cluster.servers, prefix: 'load', restMs: 0 });
-    await waitUntil('some writes', () => load.acknowledged > 1_000);
-    await load.stop();
-    const victim = cluster.servers[0]!;
-    await victim.kill();
-    const { file, offset } = flipBit(join(victim.dataDir, 'raft'));
-    victim.start();
-    await waitUntil(
-      () => `${victim.name} to end\n${victim.logTail}`,
-      () => !victim.running,
-    );
-    expect(victim.log).toContain(relative(victim.dataDir, file));
-    expect(victim.log).toMatch(/damaged/);
-    expect(offset).toBeGreaterThan(0);
-    // If it led, the others learn that its last entries count only when the next one leads.
-    for (const other of cluster.servers.filter((server) => server !== victim)) {
-      await untilAnswers(other);
-      expect(await load.missingAt(other)).toEqual([]);
-    }
-  });
+  test.skipIf(kind === 'consul')(
+    'report a flipped bit in the log and never serve the corrupt data',
+    { timeout: 120_000 },
+    async () => {
+      const load = new WriteLoad({ targets: () => cluster.servers, prefix: 'load', restMs: 0 });
+      await waitUntil('some writes', () => load.acknowledged > 1_000);
+      await load.stop();
+      const victim = cluster.servers[0]!;
+      await victim.kill();
+      const { file, offset } = flipBit(join(victim.dataDir, 'raft'));
+      victim.start();
+      await waitUntil(
+        () => `${victim.name} to exit\n${victim.logTail}`,
+        () => !victim.running,
+      );
+      expect(victim.log).toContain(relative(victim.dataDir, file));
+      expect(victim.log).toMatch(/damaged/);
+      expect(offset).toBeGreaterThan(0);
+      // If the victim was the leader, the others commit its last entries only after they elect a new leader.
+      for (const other of cluster.servers.filter((server) => server !== victim)) {
+        await untilAnswers(other);
+        expect(await load.missingAt(other)).toEqual([]);
+      }
+    },
+  );
 });
 
 async function memberStatus(member: Member, name: string): Promise<string | undefined> {
@@ -244,7 +255,7 @@ function flipBit(directory: string): { readonly file: string; readonly offset: n
     .filter((path) => statSync(path).isFile() && readFileSync(path).subarray(0, header.length).toString() === header)
     .toSorted((a, b) => statSync(b).size - statSync(a).size);
   const file = segments[0]!;
-  // The zeros at its end are no entries yet.
+  // The trailing zeros are preallocated space.
   const offset = Math.floor(readFileSync(file).findLastIndex((byte) => byte !== 0) / 2);
   const descriptor = openSync(file, 'r+');
   const byte = Buffer.alloc(1);
@@ -255,73 +266,76 @@ function flipBit(directory: string): { readonly file: string; readonly offset: n
   return { file, offset };
 }
 
-/** From which kind to which and back. */
+/** The migrations to test, each in both directions. */
 const journeys: readonly { readonly from: Kind; readonly to: Kind }[] = wantedKinds().map((to) => ({
   from: 'consul',
   to,
 }));
 
-describe.skipIf(needs === undefined).each(journeys)('from $from servers to $to servers and back', ({ from, to }) => {
-  let cluster: Cluster;
-  let current: Member[] = [];
+describe.skipIf(needs === undefined).each(journeys)(
+  'migrating from $from servers to $to servers and back',
+  ({ from, to }) => {
+    let cluster: Cluster;
+    let current: Member[] = [];
 
-  beforeEach(({ onTestFailed }) => onTestFailed(() => cluster?.keepLogs()));
+    beforeEach(({ onTestFailed }) => onTestFailed(() => cluster?.keepLogs()));
 
-  beforeAll(async () => {
-    cluster = newCluster();
-    current = ['a1', 'a2', 'a3'].map((name) => cluster.add({ name, kind: from, server: true }));
-    await cluster.startAll();
-    cluster.add({ name: 'c1', kind: from, server: false });
-    await cluster.startAll([...current, cluster.member('c1')]);
-  });
+    beforeAll(async () => {
+      cluster = newCluster();
+      current = ['a1', 'a2', 'a3'].map((name) => cluster.add({ name, kind: from, server: true }));
+      await cluster.startAll();
+      cluster.add({ name: 'c1', kind: from, server: false });
+      await cluster.startAll([...current, cluster.member('c1')]);
+    });
 
-  afterAll(async () => {
-    await cluster?.close();
-  });
+    afterAll(async () => {
+      await cluster?.close();
+    });
 
-  const steps = [to, from].flatMap((kind, way) =>
-    [1, 2, 3].map((number) => ({ kind, old: `${'ab'[way]!}${number}`, name: `${'bc'[way]!}${number}s` })),
-  );
+    const steps = [to, from].flatMap((kind, way) =>
+      [1, 2, 3].map((number) => ({ kind, old: `${'ab'[way]!}${number}`, name: `${'bc'[way]!}${number}s` })),
+    );
 
-  test.each(steps)('$name takes the place of $old', { timeout: 180_000 }, async ({ kind, old, name }) => {
-    const client = cluster.member('c1');
-    const load = new WriteLoad({ targets: () => [client, ...current], prefix: `load-${name}` });
-    const leaves = current.find((server) => server.name.startsWith(old))!;
-    const joins = cluster.add({ name, kind, server: true });
-    joins.start();
-    await untilVoters([...current, joins]);
-    current = [...current.filter((server) => server !== leaves), joins];
-    expect(await cluster.cli(leaves, leaves.kind, ['leave'])).toMatchObject({ code: 0 });
-    await leaves.kill();
-    await untilVoters(current);
-    await load.stop();
-    expect(load.acknowledged).toBeGreaterThan(100);
-    expect(load.longestGapMs, load.errors.join('\n')).toBeLessThan(electionLimitMs);
-    await untilEqual(current);
-    for (const server of current) expect(await load.missingAt(server)).toEqual([]);
-  });
+    test.each(steps)('$name replaces $old', { timeout: 180_000 }, async ({ kind, old, name }) => {
+      const client = cluster.member('c1');
+      const load = new WriteLoad({ targets: () => [client, ...current], prefix: `load-${name}` });
+      const leaves = current.find((server) => server.name.startsWith(old))!;
+      const joins = cluster.add({ name, kind, server: true });
+      joins.start();
+      await untilVoters([...current, joins]);
+      current = [...current.filter((server) => server !== leaves), joins];
+      expect(await cluster.cli(leaves, leaves.kind, ['leave'])).toMatchObject({ code: 0 });
+      await leaves.kill();
+      await untilVoters(current);
+      await load.stop();
+      expect(load.acknowledged).toBeGreaterThan(100);
+      expect(load.longestGapMs, load.errors.join('\n')).toBeLessThan(electionLimitMs);
+      await untilEqual(current);
+      for (const server of current) expect(await load.missingAt(server)).toEqual([]);
+    });
 
-  test('a snapshot of one kind restores on the other, both ways', { timeout: 180_000 }, async () => {
-    const other = newCluster();
-    try {
-      for (const name of ['o1', 'o2', 'o3']) other.add({ name, kind: to, server: true });
-      await other.startAll();
-      await current[0]!.put('/v1/kv/snapshot/here', 'from here');
-      await restore(current[0]!, other.servers);
-      expect(await other.servers[2]!.get('/v1/kv/snapshot/here?consistent')).toHaveLength(1);
-      await other.servers[1]!.put('/v1/kv/snapshot/there', 'from there');
-      await restore(other.servers[0]!, current);
-      for (const server of current) expect(await server.get('/v1/kv/snapshot/there?consistent')).toHaveLength(1);
-    } catch (error) {
-      other.keepLogs();
-      throw error;
-    } finally {
-      await other.close();
-    }
-  });
-});
+    test('snapshots can be restored across implementations in both directions', { timeout: 180_000 }, async () => {
+      const other = newCluster();
+      try {
+        for (const name of ['o1', 'o2', 'o3']) other.add({ name, kind: to, server: true });
+        await other.startAll();
+        await current[0]!.put('/v1/kv/snapshot/here', 'from here');
+        await restore(current[0]!, other.servers);
+        expect(await other.servers[2]!.get('/v1/kv/snapshot/here?consistent')).toHaveLength(1);
+        await other.servers[1]!.put('/v1/kv/snapshot/there', 'from there');
+        await restore(other.servers[0]!, current);
+        for (const server of current) expect(await server.get('/v1/kv/snapshot/there?consistent')).toHaveLength(1);
+      } catch (error) {
+        other.keepLogs();
+        throw error;
+      } finally {
+        await other.close();
+      }
+    });
+  },
+);
 
-/** Saves at one server, restores at others, and waits until they agree. */
+/** Saves a snapshot from `source`, restores it on `servers`, and waits until they converge. */
 async function restore(source: Member, servers: readonly Member[]): Promise<void> {
   const archive = await saveSnapshot(source);
   const { status, text } = await servers[0]!.request('PUT', '/v1/snapshot', { body: archive, timeoutMs: 60_000 });

@@ -1,11 +1,14 @@
-/** Which clusters a suite runs on: Portolan's, unless PORTOLAN_PEERS names others (`consul`, or `consul,portolan`). */
+/**
+ * Selects the server implementation of a suite. The default is Portolan, and PORTOLAN_PEERS can be `consul` or
+ * `consul,portolan`.
+ */
 import { execFileSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import type { Kind } from '../../helpers/agents/cluster.ts';
 import { namespacesSkipReason } from '../../helpers/agents/namespaces.ts';
 
 export interface ClusterNeeds {
-  /** The real Consul. */
+  /** The path of the Consul binary. */
   readonly consul: string;
 }
 
@@ -19,7 +22,9 @@ export function wantedKinds(standard: readonly Kind[] = ['portolan']): readonly 
   });
 }
 
-/** What clusters need; when it is missing, one line says so and the suite is skipped, or fails in CI. */
+/**
+ * Checks the prerequisites of cluster tests. If one is missing, the suite is skipped with a message, or fails in CI.
+ */
 export function clusterNeeds(suite: string): ClusterNeeds | undefined {
   const reason = namespacesSkipReason();
   let consul = '';
@@ -30,7 +35,7 @@ export function clusterNeeds(suite: string): ClusterNeeds | undefined {
         .toString()
         .trim();
     } catch {
-      // The script has said why.
+      // The script has already printed the reason.
     }
   }
   if (consul !== '') return { consul };

@@ -1,4 +1,4 @@
-/** DNS packets that are nearly right: every recorded query, with something broken. */
+/** Generates DNS packets for fuzzing by mutating the recorded queries. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Draw } from './fuzz.ts';
@@ -26,7 +26,7 @@ export const recordedQueries: readonly Buffer[] = readdirSync(join(fixtures, 'dn
   read(file).cases.map(({ query }) => buildQuery(query, 0)),
 );
 
-/** Records that most of the queries ask for. */
+/** The records that most of the queries look up. */
 export const registrations: readonly Registration[] = ['names.json', 'limits-hundred.json'].flatMap(
   (file) => read(file).setup ?? [],
 );
@@ -62,18 +62,18 @@ const labels = [
   'a.b',
 ]);
 
-/** A packet, from chance. Some are whole, so that answers are made as well. */
+/** Returns a random packet. Some are valid, so that response generation is exercised too. */
 export function fuzzPacket(draw: Draw): Buffer {
   const packet = draw.chance(0.3) ? asked(draw) : Buffer.from(draw.pick(recordedQueries));
   if (draw.chance(0.15)) return packet;
   if (draw.chance(0.02)) return Buffer.from(draw.bytes(draw.integer(600)));
   if (draw.chance(0.1) && packet.length >= 12) {
-    // A section that says more, or less, than follows.
+    // A section count that does not match the content.
     packet.writeUInt16BE(draw.pick([0, 1, 2, 255, 65_535]), 4 + 2 * draw.integer(4));
     return packet;
   }
   if (draw.chance(0.1) && packet.length >= 16) {
-    // A pointer: to itself, ahead, back, beyond the end.
+    // A compression pointer to itself, forward, backward or beyond the end.
     packet.writeUInt16BE(
       0xc000 | draw.pick([12, 0, 13, 14, packet.length, 0x3fff]),
       12 + draw.integer(packet.length - 14),
@@ -83,7 +83,7 @@ export function fuzzPacket(draw: Draw): Buffer {
   return draw.mutated(packet);
 }
 
-/** A question about a name made of the words that names of this domain are made of. */
+/** Builds a query from labels that are typical of Consul names. */
 function asked(draw: Draw): Buffer {
   const parts = Array.from({ length: 1 + draw.integer(7) }, () => draw.pick(labels));
   if (draw.chance(0.8)) parts.push('consul');

@@ -1,4 +1,4 @@
-/** What the fuzz tests share: how much, from which seed, and whether the agent under them stays whole. */
+/** Shared helpers of the fuzz tests: run size, seed and health checks of the agent. */
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,16 +9,19 @@ import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 
 /**
- * HTTP requests of a run; ten times as many DNS packets. The full size is PORTOLAN_FUZZ=1000000; a test run that takes
- * some seconds does with less.
+ * The number of HTTP requests per run. DNS runs send ten times as many packets. The default takes seconds, and a full
+ * run uses PORTOLAN_FUZZ=1000000.
  */
 export const fuzzRequests = countFrom('PORTOLAN_FUZZ', 10_000);
-/** Anew for every run, and printed: PORTOLAN_SEED=<n> repeats one. */
+/** The seed changes with every run and is printed. PORTOLAN_SEED=<n> repeats a run. */
 export const fuzzSeed = seedOr(Date.now() % 1_000_000_000);
-/** Longest run of one fuzz test (ms). A request takes 1 ms alone, and 17 where all suites share two slow cores. */
+/**
+ * The timeout of one fuzz test (ms). A request takes 1 ms on an idle machine, and 17 ms when all suites share two slow
+ * cores.
+ */
 export const fuzzLimitMs = 60_000 + fuzzRequests * 50;
 
-/** What an answer or a log says only when the program tripped over itself. */
+/** Matches text in a response or log that indicates an internal error. */
 export const trippedOver =
   /Cannot (?:read|set|convert|mix|access|destructure)|is not (?:a function|iterable|a constructor|defined)|Maximum call stack|Invalid (?:array|string) length|invariant|Invalid time value|circular structure|an error that it does not know|UnhandledPromise|(?:Type|Range|Reference|Syntax)Error/;
 
@@ -31,7 +34,7 @@ export class Draw extends SeededRandom {
     return this.next() < probability;
   }
 
-  /** Flips, takes out, repeats and inserts bytes, a few times. */
+  /** Applies a few random mutations that flip, delete, repeat or insert bytes. */
   mutated(given: Uint8Array): Buffer {
     let bytes = Buffer.from(given);
     for (let left = 1 + this.integer(4); left > 0; left--) {
@@ -66,7 +69,7 @@ export class Draw extends SeededRandom {
   }
 }
 
-/** The size of an agent's heap when all garbage is collected, as often as one likes. */
+/** Measures an agent's heap size after a full garbage collection. */
 export class HeapGauge {
   readonly #directory = mkdtempSync(join(tmpdir(), 'portolan-heap-'));
   readonly #result = join(this.#directory, 'heap');
@@ -112,7 +115,7 @@ export function residentBytes(agent: AgentProcess): number {
   return Number(/^VmRSS:\s+(\d+) kB/m.exec(readFileSync(`/proc/${agent.pid}/status`, 'utf8'))?.[1]) * 1024;
 }
 
-/** The same process, which has not tripped. */
+/** Asserts that the agent is still running and has logged no internal error. */
 export function expectSound(agent: AgentProcess): void {
   expect(agent.exited, agent.log.slice(-4_000)).toBe(false);
   const line = agent.log.split('\n').find((text) => trippedOver.test(text));
@@ -120,13 +123,13 @@ export function expectSound(agent: AgentProcess): void {
 }
 
 /**
- * A heap that has levelled off: what is left after the collections of the second half stays near that of the first.
- * @param heaps in order, measured with the same records stored
+ * Asserts that the heap has stopped growing: its minimum in the second half is close to that in the first half.
+ * @param heaps the measurements in order, each taken with the same records stored.
  */
 export function expectLevel(heaps: readonly number[]): void {
   const half = Math.ceil(heaps.length / 2);
   const [first, second] = [heaps.slice(0, half), heaps.slice(half)].map((part) => Math.min(...part));
   const shown = heaps.map((bytes) => (bytes / 2 ** 20).toFixed(1)).join(' ');
-  // Compiled code and caches of fixed size still fill up; a leak of 20 bytes a request would be more in the full run.
+  // The margin allows for compiled code and bounded caches. A leak of 20 bytes per request exceeds it in a full run.
   expect(second! - first!, `heap (MB): ${shown}; seed ${fuzzSeed}`).toBeLessThan(8 * 2 ** 20);
 }

@@ -1,4 +1,4 @@
-// What nobody should send to port 8300, or answer on it.
+// Generates invalid requests and responses for the RPC port (8300).
 import { MsgpackWriter } from '../../../src/codec/msgpack/index.ts';
 import type { Endpoint, Stream } from '../../../src/interfaces/index.ts';
 import { MemoryStream } from '../../helpers/stream-pair.ts';
@@ -14,7 +14,7 @@ import {
 const frameTypes = { data: 0, window: 1, ping: 2, goAway: 3 } as const;
 const flags = { syn: 1, ack: 2, fin: 4, rst: 8 } as const;
 
-/** A yamux frame; `length` says what the head does when it is not the length of the payload. */
+/** Builds a yamux frame. `length` is the header field, which need not be the payload's length. */
 export function frame(
   type: number,
   flag: number,
@@ -41,7 +41,7 @@ function absurdFrame(draw: Draw): Buffer {
   return frame(type, draw.integer(16), id, draw.pick(absurd), Buffer.from(draw.bytes(draw.integer(40))));
 }
 
-/** A value that says more than it holds, or holds more than it should. */
+/** Returns a msgpack value that is truncated, oversized or deeply nested. */
 export function absurdValue(draw: Draw): Buffer {
   const count = draw.pick([0xff, 0xffff, 0xff_ffff, 0x7fff_ffff, 0xffff_ffff]);
   const wide = Buffer.alloc(5);
@@ -54,10 +54,10 @@ export function absurdValue(draw: Draw): Buffer {
       wide[0] = draw.pick([0xdd, 0xdf]);
       return Buffer.concat([wide, draw.bytes(draw.integer(200))]);
     case 2:
-      // Deep.
+      // Deep nesting.
       return Buffer.alloc(1 + draw.integer(3_000), draw.pick([0x91, 0x81, 0x9f]));
     case 3: {
-      // Many of nothing.
+      // A long array of empty values.
       const items = 1 + draw.integer(60_000);
       wide.writeUInt32BE(items, 1);
       wide[0] = 0xdd;
@@ -68,7 +68,7 @@ export function absurdValue(draw: Draw): Buffer {
   }
 }
 
-/** Puts something else in the place of a part that begins at a field's value. */
+/** Mutates a body, inserts an invalid value or splices it with another body. */
 function bentBody(draw: Draw, body: Buffer): Buffer {
   const dice = draw.integer(10);
   if (dice < 2) return body;
@@ -79,14 +79,14 @@ function bentBody(draw: Draw, body: Buffer): Buffer {
   return Buffer.concat([body.subarray(0, at), other.subarray(draw.integer(other.length + 1))]);
 }
 
-/** A call as bytes: as it was recorded, bent, or put together of two. */
+/** Returns the bytes of a recorded call, which may be mutated or spliced with another. */
 export function bentRequest(draw: Draw): Buffer {
   const call = draw.pick(recordedCalls);
   const head = draw.chance(0.9) ? call.requestHead : draw.mutated(draw.pick(recordedCalls).requestHead);
   return Buffer.concat([head, bentBody(draw, call.request)]);
 }
 
-/** An answer as bytes, to what was asked or to something else. */
+/** Returns the bytes of a possibly mutated response to this call or to another. */
 export function bentReply(draw: Draw, asked: RecordedCall | undefined): Buffer {
   const call = asked === undefined || draw.chance(0.2) ? draw.pick(recordedCalls) : asked;
   const head = draw.chance(0.8) ? call.replyHead : draw.mutated(call.replyHead);
@@ -94,7 +94,7 @@ export function bentReply(draw: Draw, asked: RecordedCall | undefined): Buffer {
   return Buffer.concat([head, body]);
 }
 
-/** What a hostile client says on one yamux connection, first byte aside. */
+/** Returns the bytes of a hostile yamux session, without the protocol byte. */
 function bentSession(draw: Draw): Buffer {
   const parts: Buffer[] = [];
   let id = 1;
@@ -129,7 +129,7 @@ export function bentConnection(draw: Draw): Buffer {
   return Buffer.from(draw.bytes(1 + draw.integer(64)));
 }
 
-/** Requests between servers. */
+/** Returns a sequence of valid and invalid Raft requests. */
 export function bentRaft(draw: Draw): Buffer {
   const parts: Buffer[] = [];
   for (let left = 1 + draw.integer(4); left > 0; left--) {
@@ -144,7 +144,7 @@ export function bentRaft(draw: Draw): Buffer {
 
 const absurdCounts = [0, 1, 2, 3, 64, 2 ** 32, 2 ** 53 - 1, 2 ** 62];
 
-/** A request between servers that is well-formed msgpack and means nothing good. */
+/** Returns a Raft request that is valid msgpack but has nonsensical values. */
 function absurdRaft(draw: Draw): Buffer {
   const writer = new MsgpackWriter();
   const count = (): number | bigint => {
@@ -202,13 +202,13 @@ function absurdRaft(draw: Draw): Buffer {
 function bentSnapshot(draw: Draw): Buffer {
   const { request } = draw.pick(recordedSnapshots);
   const bent = Buffer.from(request);
-  // A restore, at times: what follows is the archive.
+  // Sometimes change the operation to a restore, so that the following bytes are read as the archive.
   const op = bent.indexOf('a24f70', 'hex');
   if (op > 0 && draw.chance(0.5)) bent[op + 3] = draw.integer(4);
   return Buffer.concat([draw.chance(0.7) ? bent : draw.mutated(bent), draw.bytes(draw.integer(100))]);
 }
 
-/** A connection in memory from an address of its own. */
+/** Creates an in-memory connection from the given address. */
 export function connectionFrom(address: string): { readonly near: MemoryStream; readonly far: MemoryStream } {
   const from: Endpoint = { address, port: 40_000 };
   const to: Endpoint = { address: '10.0.0.1', port: 8300 };
@@ -219,20 +219,20 @@ export function connectionFrom(address: string): { readonly near: MemoryStream; 
   return { near, far };
 }
 
-/** A server that takes frames off a connection and answers each request as it likes. */
+/** A server that reads yamux frames and responds to each request with a random misbehavior. */
 export class HostileServer {
   readonly #stream: Stream;
   readonly #draw: Draw;
   readonly #asked: (request: Buffer) => RecordedCall | undefined;
-  /** Streams whose answer never ends. */
+  /** The streams whose response never ends. */
   readonly #endless = new Set<number>();
   readonly #tireless: boolean;
   #bytes = Buffer.alloc(0);
   #started = false;
 
   /**
-   * @param options.asked the recorded call that a request is most like.
-   * @param options.tireless answers may be of a hundred megabytes, which takes its time.
+   * @param options.asked returns the recorded call that is most similar to a request.
+   * @param options.tireless allows responses of 100 MB, which are slow to send.
    */
   constructor(
     stream: Stream,
@@ -254,7 +254,7 @@ export class HostileServer {
   #onBytes(bytes: Uint8Array): void {
     this.#bytes = Buffer.concat([this.#bytes, bytes]);
     if (!this.#started) {
-      // The byte that says what follows.
+      // Skip the protocol byte.
       this.#bytes = this.#bytes.subarray(1);
       this.#started = true;
       if (this.#draw.chance(0.05)) this.#stream.write(absurdFrame(this.#draw));
@@ -284,7 +284,7 @@ export class HostileServer {
     const reply = bentReply(draw, call);
     switch (draw.integer(24)) {
       case 0:
-        // Nothing, for ever.
+        // Never respond.
         return;
       case 1:
         this.#stream.destroy();
@@ -299,7 +299,7 @@ export class HostileServer {
         say(ack, dataFrame(id, reply.subarray(0, draw.integer(reply.length))));
         return;
       case 5:
-        // Two answers, and one on a stream that nobody opened.
+        // Two responses, and a third on a stream that was never opened.
         say(ack, dataFrame(id, reply), dataFrame(id, reply), dataFrame(id + 2, reply));
         return;
       case 6:
@@ -312,7 +312,7 @@ export class HostileServer {
         say(...Array.from({ length: draw.integer(50) }, (_, at) => frame(frameTypes.window, flags.syn, 2 + at, 0)));
         return;
       case 9:
-        // More than the window has.
+        // Data that fills or exceeds the flow control window.
         say(ack, dataFrame(id, Buffer.alloc(262_144 + draw.integer(3), 0xdb)));
         return;
       case 10:
@@ -325,7 +325,7 @@ export class HostileServer {
         say(draw.mutated(Buffer.concat([ack, dataFrame(id, reply)])));
         return;
       case 13: {
-        // An answer of which there is always more: two texts of a hundred megabytes, or a list of as many values.
+        // An endless response: two strings of about 100 MB each, or a list of hundreds of millions of values.
         const value = this.#tireless && draw.chance(0.5) ? 'dd00000002db07000000' : 'dd0fff000061';
         const head = Buffer.concat([call?.replyHead ?? Buffer.alloc(0), Buffer.from(value, 'hex')]);
         say(ack, dataFrame(id, head));
@@ -334,7 +334,7 @@ export class HostileServer {
         return;
       }
       case 14:
-        // An error of a length that nobody wants to read.
+        // An error message of 100,000 bytes.
         say(
           ack,
           dataFrame(id, Buffer.concat([Buffer.from('83a54572726f72db000186a0', 'hex'), Buffer.alloc(100_000, 0x45)])),

@@ -1,7 +1,6 @@
 /**
- * Requests that are nearly right: those of the recordings with something broken, and every route of the server with
- * whatever query, headers and body. Nothing in them makes the agent speak to another host: checks that would, and the
- * paths that join one, are left out.
+ * Generates HTTP requests for fuzzing, by mutating recorded requests and by combining every route with random queries,
+ * headers and bodies. Checks and join paths are excluded, so that the agent never contacts another host.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -12,7 +11,7 @@ const root = resolve(import.meta.dirname, '../../..');
 export interface FuzzRequest {
   readonly bytes: Buffer;
   readonly isHead: boolean;
-  /** The request may rightly stay unanswered: it is a stream, waits for a change, or is not whole. */
+  /** Whether the request may validly get no response, because it streams, blocks or is incomplete. */
   readonly mayWait: boolean;
 }
 
@@ -31,11 +30,11 @@ export const routes: readonly string[] = [
   ),
 ].toSorted();
 
-/** Ends the agent, or has it connect somewhere. */
+/** Paths that stop the agent or make it open a connection. */
 const leftOut = /^\/v1\/agent\/(?:leave|join)/;
-/** Answers that have no end. */
+/** Paths with endless responses. */
 const streams = /^\/v1\/agent\/(?:monitor|metrics\/stream)|\/pprof\//;
-/** Settings that name something to connect to or to run; a sidecar gets a check of its port without being asked. */
+/** Fields that name something to connect to or run. A sidecar implicitly gets a TCP check of its port. */
 const reachesOut =
   /^(?:https?|tcp|grpc|script|args|docker_?container_?id|jwks_?url|oidc_?discovery_?url|bound_?issuer|host|sidecar_?service)$/i;
 
@@ -70,7 +69,7 @@ const bodies = recorded.flatMap(({ json }) => (json === undefined ? [] : [json])
 
 const methods = ['GET', 'PUT', 'POST', 'DELETE', 'HEAD', 'OPTIONS', 'PATCH', 'TRACE', 'LIST', 'get'] as const;
 const usualMethods = ['GET', 'GET', 'GET', 'PUT', 'PUT', 'POST', 'DELETE'] as const;
-/** Few enough names that what is stored stays small. */
+/** The list is short, so that the stored data stays small. */
 const names = ['a', 'web', 'a/b', 'A', '_', '%00', '%ff%fe', '..', '%2e%2e', '*', 'n1', 'self', '名', 'x'.repeat(300)];
 const ids = [
   '00000000-0000-0000-0000-000000000002',
@@ -121,7 +120,7 @@ const headers = [
   'X-Consul-Query-Backend: streaming',
   'X-Consul-Token: nobody',
 ] as const;
-/** What no field expects, as it stands in JSON. */
+/** Unexpected field values as JSON text. */
 const odd = [
   'null',
   'true',
@@ -149,7 +148,7 @@ const odd = [
   `${'['.repeat(2_000)}${']'.repeat(2_000)}`,
   `${'{"a":'.repeat(500)}1${'}'.repeat(500)}`,
 ];
-/** Stands where an odd value goes; JSON cannot hold some of those. */
+/** A placeholder for an unexpected value, because `JSON.stringify` cannot produce some of them. */
 const hole = '\u0001hole\u0001';
 
 function withHole(draw: Draw, value: Json): Json {
@@ -172,7 +171,7 @@ function bodyOf(draw: Draw, given: Json | undefined): Buffer {
     draw.chance(0.7) ? withHole(draw, given ?? draw.pick(bodies)) : (given ?? draw.pick(bodies)),
   );
   const filled = Buffer.from(text.replaceAll(JSON.stringify(hole), () => draw.pick(odd)));
-  // A flipped bit could make a name of what was left out, or another address of one.
+  // A flipped bit could produce an excluded field name or a different address.
   if (draw.chance(0.7) || /http|tcp|grpc|url|script|args|docker|host/i.test(text)) return filled;
   return draw.mutated(filled);
 }
@@ -207,7 +206,10 @@ function pathOf(draw: Draw): string {
   return `${route}${encodeURI(name).replaceAll('%25', '%')}${draw.chance(0.1) ? `/${draw.pick(names.slice(0, 4))}` : ''}`;
 }
 
-/** A request, from chance. @param token of a client that may do everything */
+/**
+ * Returns a random request.
+ * @param token a token with all permissions.
+ */
 export function fuzzRequest(draw: Draw, token: string): FuzzRequest {
   const base = draw.chance(0.5) ? draw.pick(recorded) : undefined;
   let path = base === undefined ? pathOf(draw) : encodeURI(base.path).replaceAll('%25', '%');
@@ -246,7 +248,7 @@ export function fuzzRequest(draw: Draw, token: string): FuzzRequest {
   if (draw.chance(0.02)) {
     bytes = draw.mutated(bytes.subarray(0, Math.min(bytes.length, 400)));
     mayWait = true;
-    // What is broken may have become one of those.
+    // The mutation may have produced an excluded path.
     if (/leave|join/i.test(bytes.toString('latin1'))) bytes = Buffer.from('\r\n');
   }
   return { bytes, isHead: method === 'HEAD', mayWait };

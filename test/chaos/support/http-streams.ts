@@ -1,25 +1,25 @@
 /**
- * Streams of bytes as HTTP clients send them, and as nobody should: popular questions among requests that hold the same
- * bytes in a body, a header or behind their end, cut anywhere.
+ * Generates valid and invalid HTTP byte streams. They mix popular requests with requests that contain the same bytes in
+ * a body, in a header or after their end, and are split at arbitrary offsets.
  */
 import { subscribe } from 'node:diagnostics_channel';
 import { Duplex } from 'node:stream';
 import type { Draw } from './fuzz.ts';
 import { ownKeys, presentIndex, tokens } from './http-world.ts';
 
-/** What a client sends, in the pieces in which it arrives. */
+/** The bytes that a client sends, in the chunks in which they arrive. */
 export interface ClientStream {
   readonly chunks: readonly Buffer[];
-  /** How many rounds the client lets pass before it sends the next piece, by piece; 0 = it does not wait. */
+  /** The number of rounds that the client waits after each chunk. */
   readonly pauses: readonly number[];
   /**
-   * The requests, when each is whole and asks for an answer at once. They are answered one by one as if each had come
-   * alone. null for all other streams.
+   * The requests, if all are complete and non-blocking, so that each must get the same response as when it is sent
+   * alone. Null for all other streams.
    */
   readonly requests: readonly string[] | null;
 }
 
-/** Most ask one of these, whose answers may be remembered. */
+/** The most frequently requested paths, which are cacheable. */
 const favourites = [
   '/v1/kv/a',
   '/v1/health/service/web?passing',
@@ -51,7 +51,7 @@ const withToken = tokens.map(
 );
 const favourite = (draw: Draw): string => (draw.chance(0.9) ? popular : draw.pick(withToken))(draw.pick(favourites));
 
-/** Other words for the same question. */
+/** Other well-formed requests for the same path. */
 const orderly: readonly ((path: string) => string)[] = [
   popular,
   ...withToken,
@@ -83,12 +83,12 @@ const unusual: readonly ((path: string) => string)[] = [
   (path) => `FETCH ${path} HTTP/1.1\r\nHost: h\r\n\r\n`,
 ];
 
-/** Requests, and what looks like some. */
+/** Generators of valid and invalid requests. */
 const messages: readonly ((draw: Draw) => string)[] = [
   (draw) => popular(draw.pick(paths)),
   (draw) => draw.pick(orderly)(draw.pick(paths)),
   (draw) => draw.pick(unusual)(draw.pick(paths)),
-  // Bodies that hold questions.
+  // Bodies that contain requests.
   (draw) =>
     withBody(
       draw,
@@ -97,7 +97,7 @@ const messages: readonly ((draw: Draw) => string)[] = [
       Array.from({ length: draw.integer(3) }, () => popular(draw.pick(paths))).join(''),
     ),
   (draw) => withBody(draw, 'GET', draw.pick(paths), popular(draw.pick(paths))),
-  // A header that holds one, and one that is never finished.
+  // A header that contains a request, and a request whose body never arrives.
   (draw) => `GET ${draw.pick(paths)} HTTP/1.1\r\nHost: h\r\nX: ${popular(draw.pick(paths))}`,
   (draw) => `PUT /v1/kv/a?cas=77 HTTP/1.1\r\nHost: h\r\nContent-Length: ${draw.integer(200)}\r\n\r\n`,
 ];
@@ -105,7 +105,7 @@ const messages: readonly ((draw: Draw) => string)[] = [
 function withBody(draw: Draw, method: string, path: string, body: string): string {
   const head = `${method} ${path} HTTP/1.1\r\nHost: h\r\n`;
   if (draw.chance(0.6)) {
-    // Some promise another length.
+    // Some requests declare the wrong length.
     const length = body.length + (draw.chance(0.1) ? draw.integer(40) - 20 : 0);
     const asked = draw.chance(0.1) ? 'Expect: 100-continue\r\n' : '';
     return `${head}${asked}Content-Length: ${Math.max(0, length)}\r\n\r\n${body}`;
@@ -119,7 +119,7 @@ function withBody(draw: Draw, method: string, path: string, body: string): strin
   return `${head}Transfer-Encoding: chunked\r\n\r\n${text}`;
 }
 
-/** Requests that are answered one by one, whatever stands beside them. */
+/** Returns a stream of well-formed, non-blocking requests. */
 export function orderlyStream(draw: Draw): ClientStream {
   const requests = Array.from({ length: 3 + draw.integer(16) }, () =>
     draw.chance(0.95) ? favourite(draw) : draw.pick(orderly)(draw.pick(paths)),
@@ -128,14 +128,14 @@ export function orderlyStream(draw: Draw): ClientStream {
   return { ...inPieces(draw, requests, 0.04), requests };
 }
 
-/** Waits for news. */
+/** Returns a blocking query. */
 const waiting = (draw: Draw): string =>
   (draw.chance(0.9) ? popular : draw.pick(withToken))(
     draw.pick([`/v1/kv/a?raw&index=${presentIndex.kv}`, `/v1/health/service/web?index=${presentIndex.service}`]) +
       `&wait=${draw.pick([1, 3, 3, 3])}s`,
   );
 
-/** Anything. */
+/** Returns a stream with any kind of request. */
 export function anyStream(draw: Draw): ClientStream {
   const texts = Array.from({ length: 2 + draw.integer(12) }, () =>
     draw.chance(0.1) ? waiting(draw) : (draw.chance(0.8) ? favourite : draw.pick(messages))(draw),
@@ -143,7 +143,7 @@ export function anyStream(draw: Draw): ClientStream {
   return { ...inPieces(draw, texts, 0.15), requests: null };
 }
 
-/** One who waits for news again and again, mostly beside others who do. */
+/** Returns a stream of repeated blocking queries, which other clients usually send too. */
 export function watchingStream(draw: Draw): ClientStream {
   const texts = [favourite(draw), favourite(draw)];
   for (let left = 1 + draw.integer(5); left > 0; left--) texts.push(waiting(draw));
@@ -151,13 +151,13 @@ export function watchingStream(draw: Draw): ClientStream {
   return { chunks, pauses: chunks.map((_, at) => 1 + (at < 2 ? 0 : draw.integer(10))), requests: null };
 }
 
-/** @param together how likely what belongs apart comes together. */
+/** @param together the probability that separate requests arrive in one chunk. */
 function inPieces(draw: Draw, texts: readonly string[], together: number): Omit<ClientStream, 'requests'> {
   const whole = Buffer.from(texts.join(''), 'latin1');
   const cuts = new Set<number>([0]);
   if (draw.chance(1 - together)) {
-    // Between messages, which is where clients cut that wait for their answers; and now and then where one begins that
-    // stands in another.
+    // Split between messages, as clients that wait for their responses do, and sometimes at the start of an embedded
+    // request.
     let at = 0;
     for (const text of texts) {
       if (draw.chance(1 - together)) cuts.add(at);
@@ -175,31 +175,31 @@ function inPieces(draw: Draw, texts: readonly string[], together: number): Omit<
   return { chunks, pauses };
 }
 
-/** What a server may write to a slow client before it is to wait: about one answer (bytes). */
+/** The write buffer of a slow client, about one response (bytes). */
 const slowBytesMax = 400;
 
-/** The server's end of a connection in memory. What it writes is kept as text for the client. */
+/** The server's end of an in-memory connection. It records the server's output as text. */
 export class MemorySocket extends Duplex {
-  /** Rises with everything that servers do on such connections. */
+  /** Counts all server activity on these connections. */
   static activity = 0;
   /** How many requests the server's parser has read here. */
   requests = 0;
-  /** As a socket counts them. */
+  /** Mirrors `Socket.bytesRead`. */
   bytesRead = 0;
   #text = '';
-  /** Whether the server has said that nothing more will come. */
+  /** Whether the server has ended or destroyed the connection. */
   isOver = false;
   readonly #isSlow: boolean;
   #isReading = true;
   #written: (() => void) | null = null;
 
-  /** @param isSlow the client reads nothing until {@link catchUp}, and little fits into the connection. */
+  /** @param isSlow whether the client has a small buffer and reads nothing until {@link catchUp}. */
   constructor(isSlow = false) {
     super({ allowHalfOpen: true, decodeStrings: false, ...(isSlow ? { writableHighWaterMark: slowBytesMax } : {}) });
     this.#isSlow = isSlow;
   }
 
-  /** What has come since the last time, without what depends on the hour. */
+  /** Returns the output since the last call, without `Date` headers. */
   received(): string {
     const text = this.#text;
     this.#text = '';
@@ -213,7 +213,7 @@ export class MemorySocket extends Duplex {
     this.push(chunk);
   }
 
-  /** Reads what is there, and what comes until something is sent again. */
+  /** Resumes reading until the next `send`. */
   catchUp(): void {
     this.#isReading = true;
     const written = this.#written;
@@ -221,7 +221,7 @@ export class MemorySocket extends Duplex {
     written?.();
   }
 
-  /** The client closes its half. */
+  /** Half-closes the connection from the client's side. */
   finish(): void {
     if (!this.destroyed) this.push(null);
   }

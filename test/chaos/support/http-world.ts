@@ -1,6 +1,6 @@
 /**
- * Two HTTP servers before the same world: one remembers answers, the other asks each time. The world is a few states of a
- * real server, which follow each other in a ring; all else that an answer depends on changes, too, when a test says so.
+ * Runs a caching and a non-caching HTTP server on the same simulated state. The state cycles through a few real server
+ * states, and a test can also change every other input that a response depends on.
  */
 import type { Duplex } from 'node:stream';
 import { type AgentDoor, createHttpServer, httpOptionDefaults, type HttpServer } from '../../../src/http/index.ts';
@@ -23,26 +23,26 @@ import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { uncached } from '../../helpers/uncached.ts';
 import { type Single, singleServer } from '../../unit/server/single.ts';
 
-/** Tokens, of which the first may always read. */
+/** The first token always has read permission. */
 export const tokens = ['good', 'other'] as const;
-/** Keys whose values name them. */
+/** Keys whose values contain their own name. */
 export const ownKeys = ['k0', 'k1', 'k2', 'k3'] as const;
 const statesMax = 6;
-/** Stand for the index that a client knows who has asked a moment ago: of the key "a", and of the service "web". */
+/** Placeholders for the current indexes of the key "a" and the service "web". */
 export const presentIndex = { kv: '@kv@', service: '@sv@' } as const;
 const fourDigits = (index: number): string => String(index).padStart(4, '0');
 
-/** One of the servers. */
+/** One of the two HTTP servers. */
 export interface Twin {
   accept(connection: Duplex): void;
-  /** How many answers of endpoints it has given, made or remembered. */
+  /** The number of endpoint responses, cached or not. */
   readonly answered: number;
 }
 
 export class World {
   readonly clock = new VirtualClock();
   readonly #singles: Single[] = [];
-  /** What clients know that have seen it, by state. */
+  /** The indexes of each state. */
   readonly #indexes: { readonly kv: string; readonly service: string }[] = [];
   readonly #validity = new Validity({
     isOn: () => true,
@@ -56,7 +56,7 @@ export class World {
   #registered = 0;
   #headers = 0;
   leads = true;
-  /** Whether only those read who bring the right token. */
+  /** Whether reads require the first token. */
   isStrict = false;
   #rightsEdition = 0;
 
@@ -79,12 +79,12 @@ export class World {
     for (const { server } of this.#singles) server.stop();
   }
 
-  /** Names all that an answer depends on. */
+  /** A key that identifies all inputs that a response depends on. */
   get name(): string {
     return `${this.#state}${this.#registered}${this.#headers}${this.isStrict ? 's' : ''}`;
   }
 
-  /** Bytes with the present indexes in their places. */
+  /** Replaces the placeholders with the current indexes. */
   present(bytes: Buffer): Buffer {
     if (!bytes.includes('@')) return bytes;
     const { kv, service } = this.#indexes[this.#state]!;
@@ -94,7 +94,7 @@ export class World {
     );
   }
 
-  /** As at the beginning. */
+  /** Restores the initial state. */
   reset(): void {
     this.leads = true;
     if (this.isStrict) this.changeRights();
@@ -105,10 +105,10 @@ export class World {
     this.#validity.allChanged();
   }
 
-  /** The next state. Behind the last one the first is restored. */
+  /** Advances to the next state. After the last one, it restores the first. */
   write(): void {
     this.#state = (this.#state + 1) % statesMax;
-    // Nobody hears of what is written elsewhere.
+    // A server that is not the leader is not notified of writes.
     if (this.leads) this.#validity.clusterChanged();
     this.#wake(this.#state === 0);
   }
@@ -117,7 +117,7 @@ export class World {
     for (const wake of [...this.#waiting]) wake(isRestored);
   }
 
-  /** Another server leads, or this one again. */
+  /** Toggles whether this server is the leader. */
   elect(): void {
     this.leads = !this.leads;
     this.#validity.clusterChanged();
@@ -134,7 +134,7 @@ export class World {
     this.#wake(false);
   }
 
-  /** Other options are in force. */
+  /** Reloads the servers with different options. */
   reload(): void {
     this.#headers = 1 - this.#headers;
     for (const server of this.#servers) server.reload(this.#options());
@@ -181,7 +181,7 @@ export class World {
   }
 
   async #call(method: CallName, request: CallRequest<CallName>, signal?: AbortSignal): Promise<unknown> {
-    // All writes of clients fail: how the world goes on is said above.
+    // Client writes always fail, so that only the methods above change the state.
     if (method === 'KVS.Apply') return false;
     const { MinQueryIndex = 0, MaxQueryTime = 0, ...question } = request as QueryOptions;
     const read = (): Promise<CallReply<CallName>> => {
@@ -197,7 +197,7 @@ export class World {
     }
   }
 
-  /** Waits for a write; a restore and the end of the time ask for an answer, whatever it is. */
+  /** Waits for a change. A restore or a timeout forces a response regardless of the index. */
   #change(waitMs: number, signal?: AbortSignal): Promise<'look' | 'answer'> {
     return new Promise((resolve, reject) => {
       if (signal?.aborted === true) return reject(signal.reason as Error);

@@ -1,6 +1,6 @@
 /**
- * Clients that use a few keys at once through random servers, and note what they asked, when, and what they were told.
- * An answer other than the one that the API defines counts as no answer: the write may have happened or not.
+ * KV clients that concurrently use a few keys through random servers and record each request, its timing and its
+ * response. An unexpected response counts as no response, because the write may or may not have been applied.
  */
 import type { Random } from '../../../src/interfaces/index.ts';
 import type { Member } from '../../helpers/agents/cluster.ts';
@@ -9,10 +9,10 @@ import type { KvInput, KvOperation, KvOutput } from './kv-model.ts';
 
 export interface KvClientOptions {
   readonly servers: readonly Member[];
-  /** Prefix of the keys; another one for each history. */
+  /** The key prefix, which is unique per history. */
   readonly prefix: string;
   readonly keys: number;
-  /** One client for each: what it locks with. */
+  /** One session per client, which it uses for locks. */
   readonly sessions: readonly string[];
   readonly random: Random;
   /** Operations of each client. */
@@ -21,16 +21,16 @@ export interface KvClientOptions {
   readonly limitMs: number;
 }
 
-/** How long a client waits for an answer (ms): longer than most elections, so that few writes remain unknown. */
+/** The request timeout (ms). It is longer than most elections, so that few writes have an unknown outcome. */
 const answerLimitMs = 2_500;
-/** Longest rest between two operations of a client (ms). */
+/** The maximum pause between two operations of a client (ms). */
 const restMs = 60;
 /**
- * How often a read is followed by the same one: the leader answers it by its bytes, if it has come over a connection that
- * is known to it and nobody has written meanwhile.
+ * The probability that a read is repeated. The leader serves the repeat from its response cache if the fast path is
+ * attached to the connection and nothing was written in between.
  */
 const repeatedReads = 0.7;
-/** After an error: not to burn the history while there is no leader (ms). */
+/** The backoff after an error (ms), so that a client does not use up its operations while there is no leader. */
 const afterErrorMs = 250;
 
 interface WirePair {
@@ -40,7 +40,10 @@ interface WirePair {
   readonly ModifyIndex: number;
 }
 
-/** A session that no check and no node can end. A server's node must be in the catalog for it: soon after its start. */
+/**
+ * Creates a session without checks. It retries until the server's node is in the catalog, which happens soon after
+ * start-up.
+ */
 export async function createSession(server: Member): Promise<string> {
   const wanted = { NodeChecks: [], Checks: [], LockDelay: '0s' };
   const { ID } = await waitUntil(`a session at ${server.name}`, () =>
@@ -66,7 +69,7 @@ async function playClient(
   /** Index last read of each key. */
   const seen = new Map<string, number>();
   const untilMs = performance.now() + limitMs;
-  /** What was read last, to be read again. */
+  /** The last read, which may be repeated. */
   let again: { readonly server: Member; readonly key: string } | undefined;
   for (let count = 0; count < operations && performance.now() < untilMs; count++) {
     const isRepeated = again !== undefined && random.next() < repeatedReads;
@@ -100,7 +103,7 @@ async function send(server: Member, key: string, input: KvInput): Promise<KvOutp
   const timeout = { timeoutMs: answerLimitMs };
   try {
     if (input.kind === 'get') {
-      // Consul's leader may answer others with what another leader has overwritten; ours knows by the clock when not to.
+      // A deposed Consul leader can serve stale default reads. Portolan's leader prevents that with a time-based lease.
       const consistency = server.kind === 'consul' ? '?consistent' : '';
       const { status, text } = await server.request('GET', `${path}${consistency}`, timeout);
       if (status === 404) return { pair: null };

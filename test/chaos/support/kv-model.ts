@@ -1,10 +1,10 @@
 /**
- * One key of the KV store as a single object, with Consul's rules of sets, locks and indexes (http-api KV). Every write
- * of a history has a value of its own, and no write is repeated, so that a state is told by its value.
+ * Models one KV key with Consul's rules for writes, locks and indexes. Every write of a history has a unique value and
+ * is never repeated, so a value identifies a state.
  *
- * Writes do not tell the index that they were given; reads do. So a state knows its index once somebody has read it,
- * and until then only that it is higher than every earlier one. A cas compares with an index that its client has read:
- * if nobody has read the present state, it was another state, and the cas fails.
+ * Only reads return an index. A state's index is therefore known once it has been read, and until then it is only known
+ * to exceed all earlier ones. A CAS uses an index that its client has read, so it must fail if the current state has
+ * never been read.
  */
 import type { Model, Operation } from './linearizability.ts';
 
@@ -16,7 +16,7 @@ export type KvInput =
   | { readonly kind: 'delete' }
   | { readonly kind: 'acquire' | 'release'; readonly session: string; readonly value: string };
 
-/** What a read shows. */
+/** The result of a read. */
 export interface KvPair {
   readonly value: string;
   readonly session: string;
@@ -24,7 +24,7 @@ export interface KvPair {
   readonly index: number;
 }
 
-/** Of a read the pair or null; of a write whether it was done. */
+/** The pair or null for a read, and the success flag for a write. */
 export type KvOutput = { readonly pair: KvPair | null } | { readonly done: boolean };
 
 export type KvOperation = Operation<KvInput, KvOutput> & { readonly key: string; readonly client: string };
@@ -32,12 +32,12 @@ export type KvOperation = Operation<KvInput, KvOutput> & { readonly key: string;
 export interface KvState {
   /** Null: absent. */
   readonly value: string | null;
-  /** Who holds the lock, "" for nobody. */
+  /** The lock holder, or "". */
   readonly session: string;
   readonly lockIndex: number;
   /** ModifyIndex, once read. */
   readonly index: number | undefined;
-  /** The highest index that an earlier state was seen with. */
+  /** The highest index that was observed for an earlier state. */
   readonly floor: number;
 }
 
@@ -65,7 +65,7 @@ function read(state: KvState, pair: KvPair | null): KvState | undefined {
   return { ...state, index };
 }
 
-/** @returns the state after the write; undefined when it is refused */
+/** @returns the state after the write, or undefined if the write is rejected. */
 function write(state: KvState, input: Exclude<KvInput, { kind: 'get' }>): KvState | undefined {
   const { session, lockIndex } = state;
   const older = { index: undefined, floor: state.index ?? state.floor };

@@ -1,27 +1,26 @@
 /**
- * Whether a history of operations of concurrent clients could have come from one correct object that does one
- * operation at a time (Herlihy and Wing, "Linearizability", 1990). The search is that of Wing and Gong (1993) with the
- * memory of Lowe (2017): try every operation that may come next, and never visit the same set of done operations with
- * the same state twice.
+ * Checks whether a history of concurrent operations is linearizable (Herlihy and Wing, "Linearizability", 1990). It
+ * uses the search of Wing and Gong (1993) with the memoization of Lowe (2017): try every operation that may come next,
+ * and never revisit the same set of completed operations with the same state.
  *
- * An operation without an answer may take effect at any time after its call, or never.
+ * An operation without a response may take effect at any time after its invocation, or never.
  */
 
 export interface Operation<Input, Output> {
   readonly input: Input;
-  /** What the client was told; undefined when it was told nothing, or nothing that can be trusted. */
+  /** The response, or undefined if the client received none that is reliable. */
   readonly output: Output | undefined;
-  /** Time of the call and of the answer, on one clock (ms); without an answer the end is Infinity. */
+  /** The invocation and response times on one clock (ms). Without a response, the end is Infinity. */
   readonly startMs: number;
   readonly endMs: number;
 }
 
-/** The object, one operation at a time. States are values: `keyOf` tells equal ones. */
+/** The sequential specification of the object. Equal states have the same `keyOf`. */
 export interface Model<State, Input, Output> {
   readonly initial: State;
   /**
-   * @param output undefined: any outcome will do
-   * @returns the state after it; undefined when the object in this state would not have answered so
+   * @param output undefined accepts any outcome.
+   * @returns the next state, or undefined if this output is impossible in this state.
    */
   readonly step: (state: State, input: Input, output: Output | undefined) => State | undefined;
   readonly keyOf: (state: State) => string;
@@ -29,29 +28,29 @@ export interface Model<State, Input, Output> {
 
 export type Verdict =
   | { readonly kind: 'linearizable' }
-  /** `longest`: as many operations as any order could explain; the rest contradicts it. */
+  /** `longest` is the largest number of operations that any order could explain. */
   | { readonly kind: 'violation'; readonly longest: number; readonly total: number }
-  /** The search was given up at its limit. */
+  /** The search reached its limit. */
   | { readonly kind: 'undecided' };
 
-/** Configurations visited before the search is given up; each takes some 100 bytes. */
+/** The maximum number of configurations to visit. Each takes about 100 bytes. */
 const visitedMax = 2_000_000;
 
 interface Configuration<State> {
   /** Bit n: operation n is done. */
   readonly done: bigint;
   readonly state: State;
-  /** Answered operations that are done. */
+  /** The number of linearized operations that have a response. */
   readonly answered: number;
 }
 
-/** Judges the history of one object. */
+/** Checks the history of one object. */
 export function checkHistory<State, Input, Output>(
   model: Model<State, Input, Output>,
   history: readonly Operation<Input, Output>[],
   limit = visitedMax,
 ): Verdict {
-  // Sooner answered comes sooner: mostly right, so the search seldom turns back.
+  // Response order is usually the right order, so trying it first minimizes backtracking.
   const operations = history.toSorted((a, b) => a.endMs - b.endMs || a.startMs - b.startMs);
   const total = operations.filter(({ output }) => output !== undefined).length;
   const visited = new Map<string, bigint[]>();
@@ -66,12 +65,12 @@ export function checkHistory<State, Input, Output>(
     if (here.answered === total) return { kind: 'linearizable' };
     longest = Math.max(longest, here.answered);
     const next: Configuration<State>[] = [];
-    // What starts after somebody's answer comes after that operation.
+    // An operation that starts after another one's response must be ordered after it.
     let firstEndMs = Number.POSITIVE_INFINITY;
     operations.forEach(({ startMs, endMs, input, output }, at) => {
       const bit = 1n << BigInt(at);
       if ((here.done & bit) !== 0n) return;
-      // Sorted by end: the first that is not done ends first.
+      // The list is sorted by end time, so the first pending operation ends first.
       firstEndMs = Math.min(firstEndMs, endMs);
       if (startMs > firstEndMs) return;
       const state = model.step(here.state, input, output);
@@ -79,7 +78,8 @@ export function checkHistory<State, Input, Output>(
       const done = here.done | bit;
       const key = `${(done & ~unanswered).toString(36)} ${model.keyOf(state)}`;
       const before = visited.get(key) ?? [];
-      // Whoever got here with a part of these unanswered operations can do all that is left, and more.
+      // A configuration that used only a subset of these operations without a response can reach everything that this
+      // one can.
       if (before.some((other) => (other & done) === other)) return;
       before.push(done);
       visited.set(key, before);

@@ -1,4 +1,4 @@
-/** An HTTP client that sends any bytes whatever, and reads whole answers: one connection, one request at a time. */
+/** An HTTP client that sends arbitrary bytes and reads complete responses, one request at a time on one connection. */
 import { connect, type Socket } from 'node:net';
 
 export interface RawAnswer {
@@ -6,7 +6,7 @@ export interface RawAnswer {
   readonly body: Buffer;
 }
 
-/** What came instead of an answer. */
+/** A response, or the reason why there was none. */
 export type RawOutcome = RawAnswer | 'closed' | 'silent';
 
 export class RawHttp {
@@ -20,10 +20,10 @@ export class RawHttp {
   }
 
   /**
-   * @param bytes head and body as they are to be sent
-   * @param isHead the answer to HEAD has no body
-   * @param hangUp nothing more will be sent on this connection
-   * @param limitMs how long to wait for the whole answer; the connection is given up then
+   * @param bytes the raw request.
+   * @param isHead whether the response has no body.
+   * @param hangUp whether to half-close the connection after the request.
+   * @param limitMs the timeout for the whole response, after which the connection is closed.
    */
   async ask(bytes: Uint8Array, limitMs: number, isHead = false, hangUp = false): Promise<RawOutcome> {
     this.#socket ??= this.#connected();
@@ -81,13 +81,16 @@ export class RawHttp {
   }
 }
 
-/** The answer at the start of `bytes`, undefined while it is not whole. `last`: the connection is of no more use. */
+/**
+ * Parses the response at the start of `bytes`. Returns undefined if it is incomplete. `last` means that the connection
+ * cannot be reused.
+ */
 function readAnswer(bytes: Buffer, isHead: boolean, closed: boolean): (RawAnswer & { last: boolean }) | undefined {
   const headEnd = bytes.indexOf('\r\n\r\n');
   if (headEnd < 0) return undefined;
   const head = bytes.toString('latin1', 0, headEnd);
   const status = Number(/^HTTP\/1\.[01] (\d{3})/.exec(head)?.[1] ?? Number.NaN);
-  if (Number.isNaN(status)) throw new Error(`no HTTP answer: ${head.slice(0, 200)}`);
+  if (Number.isNaN(status)) throw new Error(`not an HTTP response: ${head.slice(0, 200)}`);
   const rest = bytes.subarray(headEnd + 4);
   if (status === 100) return readAnswer(rest, isHead, closed);
   const last = /^connection: close\r?$/im.test(head);

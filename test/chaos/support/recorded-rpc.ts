@@ -1,4 +1,4 @@
-// Calls that real agents and servers have made of each other, as bytes, for tests that bend them.
+// RPCs recorded between Consul agents and servers, as bytes for the fuzzers to mutate.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 
@@ -20,7 +20,7 @@ function vectors(path: string): readonly Row[] {
 
 const hex = (text: Row[string]): Buffer => Buffer.from([text ?? ''].flat().join(''), 'hex');
 
-/** Every recorded call of port 8300, with its answer. */
+/** Every recorded RPC with its response. */
 export const recordedCalls: readonly RecordedCall[] = readdirSync(join(fixtures, 'rpc'))
   .flatMap((file) => vectors(`rpc/${file}`))
   .flatMap((row) => {
@@ -36,19 +36,19 @@ export const recordedCalls: readonly RecordedCall[] = readdirSync(join(fixtures,
     ];
   });
 
-/** Whole connections, as the dialler's bytes: first byte, frames and all. */
+/** The client's bytes of whole connections, including the protocol byte and the frames. */
 export const recordedConnections: readonly Buffer[] = vectors('rpc/connection.json')
   .map((row) => hex(row['sent_hex']))
   .filter((bytes) => bytes.length > 0);
 
-/** Between servers: type byte and request, and the answer. */
+/** Raft requests with their type byte, and their responses. */
 export const recordedRaft: readonly { readonly request: Buffer; readonly answer: Buffer }[] = vectors(
   'raft/transport-rpc.json',
 )
   .map((row) => ({ request: hex(row['request_hex']), answer: hex(row['reply_hex']) }))
   .filter(({ request, answer }) => request.length > 0 && answer.length > 0);
 
-/** Requests and answers of connections for snapshots. */
+/** The requests and responses of snapshot connections. */
 export const recordedSnapshots: readonly { readonly request: Buffer; readonly reply: Buffer }[] = vectors(
   'rpc/snapshot.json',
 ).map((row) => ({ request: hex(row['request_hex']), reply: hex(row['response_hex']) }));

@@ -1,23 +1,23 @@
 /**
- * Writers that note what was acknowledged, while something happens to the servers. Every write has a key of its own, so
- * afterwards each acknowledged one must be found, and nothing else can have taken its place.
+ * Generates writes during a fault and records which were acknowledged. Every write has its own key, so each
+ * acknowledged write must be present afterwards and cannot have been overwritten.
  */
 import type { Member } from '../../helpers/agents/cluster.ts';
 
 export interface WriteLoadOptions {
-  /** Whom writers ask, looked up for each write. */
+  /** Returns the agents to write to. It is called for each write. */
   readonly targets: () => readonly Member[];
   readonly prefix: string;
   readonly writers?: number;
-  /** Rest of a writer between two writes (ms). */
+  /** The pause between two writes of a writer (ms). */
   readonly restMs?: number;
 }
 
 const writersDefault = 4;
 const restMsDefault = 5;
-/** Longest wait for one answer (ms): more than the 7 s that a server holds a request while there is no leader. */
+/** The request timeout (ms). It exceeds the 7 s for which a server holds a request while there is no leader. */
 const answerLimitMs = 10_000;
-/** After an error, before the next write (ms). */
+/** The backoff after an error (ms). */
 const afterErrorMs = 50;
 
 interface KeyList {
@@ -44,7 +44,7 @@ export class WriteLoad {
     return this.#acknowledged.size;
   }
 
-  /** What went wrong, one line each. */
+  /** One message per failed write. */
   get errors(): readonly string[] {
     return this.#errors;
   }
@@ -76,7 +76,7 @@ export class WriteLoad {
       const key = `${prefix}/${writer}/${count}`;
       const value = `value of ${key}`;
       try {
-        if (target === undefined) throw new Error('nobody to ask');
+        if (target === undefined) throw new Error('no target is running');
         const { status, text } = await target.request('PUT', `/v1/kv/${key}`, {
           body: value,
           timeoutMs: answerLimitMs,

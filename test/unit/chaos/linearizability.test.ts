@@ -1,4 +1,4 @@
-// The checker accepts what one object could have done, and rejects every planted violation.
+// The checker must accept linearizable histories and reject every injected violation.
 import { array, assert, boolean, constantFrom, integer, property, record } from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type KvInput, kvModel, type KvOutput, type KvPair, type KvState } from '../../chaos/support/kv-model.ts';
@@ -27,36 +27,36 @@ const release = (session: string, value: string): KvInput => ({ kind: 'release',
 const remove = { kind: 'delete' } as const;
 
 const good: Readonly<Record<string, KvHistory>> = {
-  nothing: [],
+  'an empty history': [],
   'reads of an absent key': [op(0, 1, get, none), op(2, 3, remove, done), op(4, 5, get, none)],
-  'a read during a write sees either': [
+  'a read during a write sees either state': [
     op(0, 10, set('a'), done),
     op(1, 2, get, none),
     op(3, 4, get, pair('a', 7)),
     op(5, 6, get, pair('a', 7)),
   ],
-  'writes that overlap come in either order': [
+  'overlapping writes apply in either order': [
     op(0, 10, set('a'), done),
     op(0, 10, set('b'), done),
     op(11, 12, get, pair('a', 9)),
   ],
-  'a write without an answer was done late': [
+  'a write without a response is applied late': [
     unknown(0, set('a')),
     op(1, 2, get, none),
     op(3, 4, set('b'), done),
     op(5, 6, get, pair('b', 3)),
     op(7, 8, get, pair('a', 4)),
   ],
-  'a write without an answer was never done': [unknown(0, set('a')), op(1, 2, get, none), op(9, 10, get, none)],
-  'of two that compare with the same index, one is done': [
+  'a write without a response is never applied': [unknown(0, set('a')), op(1, 2, get, none), op(9, 10, get, none)],
+  'one of two CAS writes with the same index succeeds': [
     op(0, 1, set('a'), done),
     op(2, 3, get, pair('a', 5)),
     op(4, 9, cas(5, 'b'), refused),
     op(4, 9, cas(5, 'c'), done),
     op(10, 11, get, pair('c', 8)),
   ],
-  'a cas of an absent key': [op(0, 1, cas(0, 'a'), done), op(2, 3, cas(0, 'b'), refused)],
-  'a lock goes from hand to hand': [
+  'a CAS of an absent key': [op(0, 1, cas(0, 'a'), done), op(2, 3, cas(0, 'b'), refused)],
+  'a lock passes between sessions': [
     op(0, 1, acquire('s', 'a'), done),
     op(2, 3, acquire('t', 'b'), refused),
     op(4, 5, get, pair('a', 5, { session: 's', lockIndex: 1 })),
@@ -66,7 +66,7 @@ const good: Readonly<Record<string, KvHistory>> = {
     op(12, 13, acquire('t', 'f'), done),
     op(14, 15, get, pair('f', 9, { session: 't', lockIndex: 2 })),
   ],
-  'a set leaves the lock and forgets its count': [
+  'a set keeps the lock and resets LockIndex': [
     op(0, 1, acquire('s', 'a'), done),
     op(2, 3, set('b'), done),
     op(4, 5, get, pair('b', 5, { session: 's' })),
@@ -84,42 +84,39 @@ const bad: Readonly<Record<string, KvHistory>> = {
     op(3, 4, get, pair('b', 6)),
     op(5, 6, get, pair('a', 5)),
   ],
-  'a value that nobody wrote': [op(0, 1, set('a'), done), op(2, 3, get, pair('x', 5))],
-  'a write without an answer is done twice': [
+  'a value that was never written': [op(0, 1, set('a'), done), op(2, 3, get, pair('x', 5))],
+  'a write without a response is applied twice': [
     unknown(0, set('a')),
     op(1, 2, get, pair('a', 3)),
     op(3, 4, set('b'), done),
     op(5, 6, get, pair('a', 7)),
   ],
-  'two that compare with the same index are both done': [
+  'two CAS writes with the same index both succeed': [
     op(0, 1, set('a'), done),
     op(2, 3, get, pair('a', 5)),
     op(4, 9, cas(5, 'b'), done),
     op(4, 9, cas(5, 'c'), done),
   ],
-  'a cas is refused though nothing changed': [
+  'a CAS fails although nothing changed': [
     op(0, 1, set('a'), done),
     op(2, 3, get, pair('a', 5)),
     op(4, 5, cas(5, 'b'), refused),
   ],
   'a lock with two owners': [op(0, 1, acquire('s', 'a'), done), op(2, 3, acquire('t', 'b'), done)],
-  'a lock is refused though it is free': [op(0, 1, acquire('s', 'a'), refused)],
-  'somebody else releases a lock': [op(0, 1, acquire('s', 'a'), done), op(2, 3, release('t', 'b'), done)],
+  'a lock is denied although it is free': [op(0, 1, acquire('s', 'a'), refused)],
+  'another session releases a lock': [op(0, 1, acquire('s', 'a'), done), op(2, 3, release('t', 'b'), done)],
   'one state with two indexes': [op(0, 1, set('a'), done), op(2, 3, get, pair('a', 5)), op(4, 5, get, pair('a', 6))],
-  'an index goes down': [
+  'an index decreases': [
     op(0, 1, set('a'), done),
     op(2, 3, get, pair('a', 5)),
     op(4, 5, set('b'), done),
     op(6, 7, get, pair('b', 4)),
   ],
-  'a lock count that is not counted': [
-    op(0, 1, acquire('s', 'a'), done),
-    op(2, 3, get, pair('a', 5, { session: 's', lockIndex: 2 })),
-  ],
+  'a wrong LockIndex': [op(0, 1, acquire('s', 'a'), done), op(2, 3, get, pair('a', 5, { session: 's', lockIndex: 2 }))],
   'a deleted key comes back': [op(0, 1, set('a'), done), op(2, 3, remove, done), op(4, 5, get, pair('a', 5))],
 };
 
-describe('the checker of histories', () => {
+describe('the linearizability checker', () => {
   test.each(Object.entries(good))('accepts: %s', (_, history) => {
     expect(checkHistory(kvModel, history)).toEqual({ kind: 'linearizable' });
   });
@@ -128,7 +125,7 @@ describe('the checker of histories', () => {
     expect(checkHistory(kvModel, history)).toMatchObject({ kind: 'violation' });
   });
 
-  test('decides although many were told nothing', () => {
+  test('reaches a verdict when many operations have no response', () => {
     const lost = Array.from({ length: 30 }, () => op(2, Number.POSITIVE_INFINITY, get, undefined));
     const impossible = [op(0, 1, set('a'), done), ...lost, op(3, 4, get, none)];
     expect(checkHistory(kvModel, impossible, 1_000)).toMatchObject({ kind: 'violation' });
@@ -145,7 +142,7 @@ describe('the checker of histories', () => {
     record({
       kind: constantFrom('get', 'get', 'set', 'cas', 'delete', 'acquire', 'release'),
       session: sessions,
-      /** How long before and after the moment of its effect it was under way. */
+      /** How long the operation was in progress before and after it took effect. */
       before: integer({ min: 0, max: 30 }),
       after: integer({ min: 0, max: 30 }),
       lost: boolean(),
@@ -153,7 +150,7 @@ describe('the checker of histories', () => {
     { maxLength: 60 },
   );
 
-  /** What one object does, each operation at its own moment, told by clients that overlap. */
+  /** Generates linearizable histories from a sequential execution, with overlapping client intervals. */
   const played = commands.map((list) => {
     let state: KvState & { readonly at: number } = { ...kvModel.initial, at: 0 };
     let seenIndex = 0;
@@ -169,7 +166,7 @@ describe('the checker of histories', () => {
             : kind === 'cas'
               ? { kind, index: seenIndex, value }
               : { kind, session, value };
-      // The object itself knows the index of its state.
+      // Unlike the checker, the simulated object always has its current index.
       const knows = { ...state, index: state.value === null ? undefined : state.at };
       let output: KvOutput;
       if (kind === 'get') {
@@ -182,14 +179,14 @@ describe('the checker of histories', () => {
       }
       const startMs = kind === 'cas' ? moment : moment - before;
       if (kind === 'get') seenIndex = state.value === null ? 0 : state.at;
-      // A client knows what it has read: a read ends before the cas that uses it.
+      // A read must end before the CAS that uses its index starts.
       const endMs = kind === 'get' ? moment : moment + after;
       history.push(lost && kind !== 'get' ? unknown(startMs, input) : op(startMs, endMs, input, output));
     });
     return history;
   });
 
-  test('accepts whatever one object did', () => {
+  test('accepts every generated linearizable history', () => {
     assert(
       property(played, (history) => {
         expect(checkHistory(kvModel, history)).toEqual({ kind: 'linearizable' });
@@ -197,7 +194,7 @@ describe('the checker of histories', () => {
     );
   });
 
-  test('rejects whatever one object did, and then a read of something else', () => {
+  test('rejects a linearizable history followed by a read of a value that was never written', () => {
     assert(
       property(played, (history) => {
         const after = history.length * 10 + 1_000;
