@@ -7,7 +7,7 @@ import type { TLSSocket } from 'node:tls';
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteHandlerMethod } from 'fastify';
 import type { Clock, Logger } from '../interfaces/index.ts';
 import { type ByteString, byteStringToUtf8, SharedBudget } from '../lib/index.ts';
-import type { ShortCut } from './cache/fast-path.ts';
+import type { FastPath } from './cache/fast-path-interface.ts';
 import type { Endpoint } from './endpoint.ts';
 import { refusalOf } from './error-response.ts';
 import type { Exchange } from './exchange.ts';
@@ -25,7 +25,7 @@ declare module 'fastify' {
   interface FastifyRequest {
     exchange: Exchange;
     /** The request object that handlers receive. It is set only on endpoint routes. */
-    asked: ApiRequest;
+    apiRequest: ApiRequest;
   }
 }
 
@@ -35,7 +35,7 @@ export class Dispatch {
   readonly #logger: Logger;
   readonly #connections: Connections;
   readonly #replies: ReplyWriter;
-  readonly #shortCut: ShortCut;
+  readonly #fastPath: FastPath;
   readonly #context: Omit<RequestContext, 'bodyLimit'>;
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #nodeName: string;
@@ -48,7 +48,7 @@ export class Dispatch {
     readonly logger: Logger;
     readonly connections: Connections;
     readonly replies: ReplyWriter;
-    readonly shortCut: ShortCut;
+    readonly fastPath: FastPath;
     /** The agent's default token, for requests that carry none. */
     readonly defaultToken: () => string;
     readonly nodeName: string;
@@ -58,7 +58,7 @@ export class Dispatch {
     this.#logger = parts.logger;
     this.#connections = parts.connections;
     this.#replies = parts.replies;
-    this.#shortCut = parts.shortCut;
+    this.#fastPath = parts.fastPath;
     this.#context = {
       clock: parts.clock,
       onGone: parts.connections.onGone,
@@ -97,26 +97,25 @@ export class Dispatch {
         );
         const exchange = this.#begin(request, reply, endpoint, verdict);
         const path = pathOf(exchange.url) ?? '';
-        const asked = new ApiRequest(
+        const apiRequest = new ApiRequest(
           exchange,
           {
             path,
             suffix: path.slice(suffixAt),
             query: query ?? Query.empty,
             pretty: this.#options().pretty || query?.has('pretty') === true,
-            waitedMs: this.#shortCut.waitedMs(raw),
           },
           context,
         );
-        request.asked = asked;
-        const refusal = query === null ? empty(500) : (refusalIn(verdict) ?? this.#admit(endpoint, asked));
+        request.apiRequest = apiRequest;
+        const refusal = query === null ? empty(500) : (refusalIn(verdict) ?? this.#admit(endpoint, apiRequest));
         if (refusal !== null) return this.#send(exchange, reply, refusal);
-        if (endpoint.remembered !== undefined) this.#shortCut.begin(exchange, endpoint.remembered, asked);
+        exchange.observer = this.#fastPath.onRequest(exchange, apiRequest);
         done();
       },
-      ...(guard === undefined ? {} : { preHandler: ({ asked }) => guard(asked) }),
-      handler: ({ exchange, asked }, reply) => {
-        const answer = (endpoint.anyMethod ?? endpoint.methods[exchange.method]!)(asked);
+      ...(guard === undefined ? {} : { preHandler: ({ apiRequest }) => guard(apiRequest) }),
+      handler: ({ exchange, apiRequest }, reply) => {
+        const answer = (endpoint.anyMethod ?? endpoint.methods[exchange.method]!)(apiRequest);
         if (answer instanceof Promise) return answer.then((later) => this.#send(exchange, reply, later));
         this.#send(exchange, reply, answer);
       },
@@ -156,7 +155,7 @@ export class Dispatch {
       granted: verdict !== null && 'granted' in verdict ? verdict.granted : '',
       began: this.#clock.monotonicMs(),
       endpoint,
-      recall: null,
+      observer: null,
     };
     request.exchange = exchange;
     return exchange;
@@ -177,11 +176,11 @@ export class Dispatch {
   };
 
   /** Returns an early response (a rejection, or the response to OPTIONS), or null if the handler should run. */
-  #admit(endpoint: Endpoint, asked: ApiRequest): Answer | null {
-    const { method } = asked;
+  #admit(endpoint: Endpoint, apiRequest: ApiRequest): Answer | null {
+    const { method } = apiRequest;
     const { blockEndpoints } = this.#options();
     if (blockEndpoints.length > 0) {
-      const path = byteStringToUtf8(asked.path);
+      const path = byteStringToUtf8(apiRequest.path);
       if (blockEndpoints.some((prefix) => path.startsWith(prefix))) {
         return text(403, 'Endpoint is blocked by agent configuration');
       }
@@ -190,8 +189,9 @@ export class Dispatch {
       if (method === 'OPTIONS') return empty(200, [allowHeader(endpoint)]);
       if (!Object.hasOwn(endpoint.methods, method)) return notAllowed(endpoint, method);
     }
-    if (method !== 'GET' && method !== 'OPTIONS' && !this.#mayWrite(asked)) return text(403, 'Access is restricted');
-    if (endpoint.ignoresNamespace !== true) refuseNamespace(asked);
+    if (method !== 'GET' && method !== 'OPTIONS' && !this.#mayWrite(apiRequest))
+      return text(403, 'Access is restricted');
+    if (endpoint.ignoresNamespace !== true) refuseNamespace(apiRequest);
     return null;
   }
 

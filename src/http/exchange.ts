@@ -1,7 +1,7 @@
 /** The state of one request and its response. */
-import type { Recall } from './cache/response-cache.ts';
 import type { Endpoint } from './endpoint.ts';
 import type { HttpMessages } from './request.ts';
+import type { Body } from './response.ts';
 
 export interface Exchange extends HttpMessages {
   /** The URL as the client sent it. */
@@ -12,6 +12,24 @@ export interface Exchange extends HttpMessages {
   readonly began: number;
   /** Null if no endpoint serves the path. Such responses omit the common headers. */
   readonly endpoint: Endpoint | null;
-  /** Set if the response can be reused for identical requests. */
-  recall: Recall | null;
+  /** Set if the fast path needs the response. */
+  observer: ResponseObserver | null;
+}
+
+export interface ResponseObserver {
+  /** Called when the response is determined. Compression and batching can delay the write. */
+  onReady(): void;
+  /** Called when a buffered response is written. It is not called for streams or if the client has disconnected. */
+  onWritten(response: WrittenResponse): void;
+}
+
+export interface WrittenResponse {
+  readonly status: number;
+  /** Alternating names and values, without the headers that Node.js adds. */
+  readonly headers: readonly string[];
+  /** The body after compression. */
+  readonly body: Body | null;
+  readonly closesConnection: boolean;
+  /** The name of the request's latency metric. */
+  readonly metric: readonly string[];
 }

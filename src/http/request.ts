@@ -46,13 +46,13 @@ export class ApiRequest {
   readonly suffix: ByteString;
   readonly query: Query;
   readonly pretty: boolean;
-  /** How long the request waited for a coalesced response before it was dispatched (ms). */
-  readonly waitedMs: number;
+  /** How long the request waited for a coalesced response before it was dispatched (ms). Set by the fast path. */
+  waitedMs = 0;
   #signal: AbortSignal | null = null;
 
   constructor(
     messages: HttpMessages,
-    parts: Pick<ApiRequest, 'path' | 'suffix' | 'query' | 'pretty' | 'waitedMs'>,
+    parts: Pick<ApiRequest, 'path' | 'suffix' | 'query' | 'pretty'>,
     context: RequestContext,
   ) {
     this.#messages = messages;
@@ -61,7 +61,6 @@ export class ApiRequest {
     this.suffix = parts.suffix;
     this.query = parts.query;
     this.pretty = parts.pretty;
-    this.waitedMs = parts.waitedMs;
   }
 
   get method(): string {

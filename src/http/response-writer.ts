@@ -6,7 +6,6 @@ import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { pipeline, Readable } from 'node:stream';
 import { type Clock, type Logger, type Metrics, pacer } from '../interfaces/index.ts';
-import type { ShortCut } from './cache/fast-path.ts';
 import type { Endpoint } from './endpoint.ts';
 import type { Exchange } from './exchange.ts';
 import type { HttpOptions } from './options.ts';
@@ -25,7 +24,6 @@ export class ReplyWriter {
   readonly #logger: Logger;
   readonly #metrics: Metrics;
   readonly #onGone: OnGone;
-  readonly #shortCut: ShortCut;
   readonly #slowReaders: SlowReaders;
   #common: readonly Header[];
   #outbox: (() => void)[] = [];
@@ -36,13 +34,11 @@ export class ReplyWriter {
     readonly logger: Logger;
     readonly metrics: Metrics;
     readonly onGone: OnGone;
-    readonly shortCut: ShortCut;
   }) {
     this.#clock = parts.clock;
     this.#logger = parts.logger;
     this.#metrics = parts.metrics;
     this.#onGone = parts.onGone;
-    this.#shortCut = parts.shortCut;
     this.#slowReaders = new SlowReaders(parts);
     this.#common = commonHeaders(parts.options);
   }
@@ -61,8 +57,8 @@ export class ReplyWriter {
    * iteration.
    */
   finish(exchange: Exchange, answer: Answer): void {
-    const { response, socket, method, url, began, endpoint, recall } = exchange;
-    if (recall !== null) this.#shortCut.made(recall);
+    const { response, socket, method, url, began, endpoint, observer } = exchange;
+    observer?.onReady();
     if (endpoint !== null) this.#metrics.sample(metricName(method, endpoint), this.#clock.monotonicMs() - began);
     if (response.destroyed || socket.destroyed) return;
     this.#write(exchange, answer);
@@ -138,16 +134,13 @@ export class ReplyWriter {
     if (response.destroyed) return;
     headers.push('Content-Length', String(whole?.length ?? 0));
     const isLong = whole !== null && whole.length > bytesAtOnceMax;
-    const { recall } = exchange;
-    if (recall !== null) {
-      const metric = metricName(method, exchange.endpoint!);
-      // A large response is not shared. Each waiter gets its own, one after another.
-      this.#shortCut.tell(
-        recall,
-        close === true || isLong ? null : { status, headers, body: whole?.bytes ?? null },
-        metric,
-      );
-    }
+    exchange.observer?.onWritten({
+      status,
+      headers,
+      body: whole,
+      closesConnection: close === true,
+      metric: metricName(method, exchange.endpoint!),
+    });
     response.writeHead(status, headers);
     const body = method === 'HEAD' ? null : whole;
     if (body !== null && body.length >= watchedBytesMin) this.#slowReaders.watch(socket, response, body);
@@ -262,8 +255,8 @@ function metricName(method: string, endpoint: Endpoint): readonly string[] {
   if (byMethod === undefined) metricNames.set(endpoint, (byMethod = new Map<string, readonly string[]>()));
   let name = byMethod.get(method);
   if (name === undefined) {
-    const parts = endpoint.pattern.split('/').slice(1);
-    byMethod.set(method, (name = ['http', method, ...parts.map((part) => part || '_')]));
+    const segments = endpoint.pattern.split('/').slice(1);
+    byMethod.set(method, (name = ['http', method, ...segments.map((segment) => segment || '_')]));
   }
   return name;
 }

@@ -9,7 +9,7 @@ import type { Clock, Logger, Metrics, Random } from '../interfaces/index.ts';
 import type { CachedCaller, NamedCaller } from '../model/index.ts';
 import type { Snapshots } from '../server/index.ts';
 import type { AgentDoor } from './agent-api.ts';
-import { ShortCut } from './cache/fast-path.ts';
+import { CachingFastPath } from './cache/fast-path.ts';
 import type { HttpValidity } from './cache/response-cache.ts';
 import { Dispatch } from './dispatch.ts';
 import type { Api } from './endpoint-context.ts';
@@ -68,7 +68,7 @@ class Service implements HttpServer {
   readonly #dispatch: Dispatch;
   readonly #listeners: Listeners;
   readonly #replies: ReplyWriter;
-  readonly #shortCut: ShortCut;
+  readonly #fastPath: CachingFastPath;
   #options: HttpOptions;
 
   constructor(parts: Parameters<typeof createHttpServer>[0]) {
@@ -80,15 +80,15 @@ class Service implements HttpServer {
       clock,
       logger,
     });
-    const shortCut = new ShortCut({ ...parts, validity: parts.validity ?? noValidity, options: api.options });
-    const replies = new ReplyWriter({ ...parts, onGone: connections.onGone, shortCut });
+    const fastPath = new CachingFastPath({ ...parts, validity: parts.validity ?? noValidity, options: api.options });
+    const replies = new ReplyWriter({ ...parts, onGone: connections.onGone });
     const dispatch = new Dispatch({
       options: api.options,
       clock,
       logger,
       connections,
       replies,
-      shortCut,
+      fastPath,
       defaultToken: () => agent.acl?.defaultToken() ?? '',
       nodeName: agent.nodeName,
     });
@@ -100,7 +100,7 @@ class Service implements HttpServer {
       });
     const listeners = new Listeners({
       connections,
-      shortCut,
+      fastPath,
       onUnreadable,
       tls: () => this.#options.tls,
       clock,
@@ -120,7 +120,7 @@ class Service implements HttpServer {
       genReqId: () => '',
     });
     app.decorateRequest('exchange');
-    app.decorateRequest('asked');
+    app.decorateRequest('apiRequest');
     app.setErrorHandler(dispatch.refuse);
     app.setNotFoundHandler(
       dispatch.outside(({ method, url }) => strayAnswer(app, method, url, this.#options.disableUnprintableFilter)),
@@ -129,7 +129,7 @@ class Service implements HttpServer {
     app.register(uiPlugin, { api, dispatch, snapshots });
     app.register(profilingPlugin, { api, dispatch, snapshots });
     app.addHook('preClose', (done) => {
-      shortCut.end();
+      fastPath.end();
       connections.end();
       done();
     });
@@ -138,7 +138,7 @@ class Service implements HttpServer {
     this.#dispatch = dispatch;
     this.#listeners = listeners;
     this.#replies = replies;
-    this.#shortCut = shortCut;
+    this.#fastPath = fastPath;
   }
 
   accept(connection: Duplex): void {
@@ -168,7 +168,7 @@ class Service implements HttpServer {
   reload(options: HttpOptions): void {
     if (options.tls !== null) this.#listeners.reload(options.tls);
     this.#options = options;
-    this.#shortCut.reload();
+    this.#fastPath.reload();
     this.#replies.reload(options);
     this.#dispatch.reload(options);
   }

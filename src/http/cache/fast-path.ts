@@ -10,8 +10,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock, Metrics } from '../../interfaces/index.ts';
-import type { Exchange } from '../exchange.ts';
+import type { Exchange, ResponseObserver, WrittenResponse } from '../exchange.ts';
 import type { ApiRequest } from '../request.ts';
+import { bytesAtOnceMax } from '../response.ts';
+import type { FastPath } from './fast-path-interface.ts';
 import { type Bystander, type Flight, SharedQueries } from './query-coalescer.ts';
 import { isAllThatCame, isReadAs, mayBeQuestion, type Question, questionIn } from './raw-request.ts';
 import { wholeAnswer } from './raw-response.ts';
@@ -34,7 +36,7 @@ interface Parts {
   readonly metrics: Metrics;
 }
 
-export class ShortCut {
+export class CachingFastPath implements FastPath {
   readonly #parts: Parts;
   readonly #lines = new WeakMap<Socket, Line>();
   readonly #outbox: Outbox;
@@ -48,54 +50,27 @@ export class ShortCut {
     this.#outbox = new Outbox(this.#parts);
   }
 
-  /** Called for every parsed request before it is handled. */
-  see(incoming: IncomingMessage, response: ServerResponse): void {
+  onParsed(incoming: IncomingMessage, response: ServerResponse): void {
     this.#lines.get(incoming.socket)?.see(incoming, response);
   }
 
-  /** Returns how long the client had waited before the parser received its request (ms). */
-  waitedMs(incoming: IncomingMessage): number {
-    return this.#parts.answers.questionOf(incoming)?.waitedMs ?? 0;
-  }
-
-  /** Called before a request is passed to a cacheable endpoint. */
-  begin(exchange: Exchange, kind: Recall['kind'], asked: ApiRequest): void {
-    const { incoming, response, method } = exchange;
+  onRequest(exchange: Exchange, request: ApiRequest): ResponseObserver | null {
+    const { incoming, response, method, endpoint } = exchange;
     const { answers, queries } = this.#parts;
-    if (method !== 'GET') return;
-    const question = answers.questionOf(incoming);
-    if (question !== undefined) {
-      exchange.recall = answers.begin(question, kind, asked, incoming.headers);
-      if (exchange.recall !== null) queries.begin(exchange.recall, response);
-    } else if (answers.edition(kind) !== undefined) this.#open(exchange);
+    const kind = endpoint?.remembered;
+    if (kind === undefined || method !== 'GET') return null;
+    const rawRequest = answers.questionOf(incoming);
+    if (rawRequest === undefined) {
+      if (answers.edition(kind) !== undefined) this.#open(exchange);
+      return null;
+    }
+    request.waitedMs = rawRequest.waitedMs;
+    const cacheable = answers.begin(rawRequest, kind, request, incoming.headers);
+    if (cacheable === null) return null;
+    queries.begin(cacheable, response);
+    return new ResponseSharer(cacheable, this.#parts);
   }
 
-  /** Called once the response has been computed. */
-  made(recall: Recall): void {
-    this.#parts.queries.close(recall);
-  }
-
-  /**
-   * Called when the response is written.
-   * @param answer null if the connection closes after the response.
-   */
-  tell(
-    recall: Recall,
-    answer: { readonly status: number; readonly headers: readonly string[]; readonly body: Uint8Array | null } | null,
-    metric: readonly string[],
-  ): void {
-    const { answers, queries, clock, metrics } = this.#parts;
-    if (answer === null) return void queries.answer(recall, null);
-    // Most responses are neither cached nor shared with waiters.
-    if (!queries.isShared(recall) && !answers.wants(recall, answer.status, answer.body)) return;
-    const whole = wholeAnswer(answer.status, answer.headers, answer.body, Math.floor(clock.wallMs() / 1000));
-    if (whole !== null) answers.keep(recall, whole, metric);
-    const waitsMs = queries.answer(recall, whole);
-    for (const waitedMs of waitsMs) metrics.sample(metric, waitedMs);
-    if (waitsMs.length > 0) metrics.count(queryCounter, waitsMs.length);
-  }
-
-  /** Returns whether an apparently idle connection is waiting for a coalesced response. */
   isWaiting(socket: Socket): boolean {
     return this.#lines.get(socket)?.isStanding === true;
   }
@@ -124,6 +99,36 @@ export class ShortCut {
     const line = new Line(socket, parse, this.#parts, this.#outbox);
     line.begin(response, isAllThatCame(exchange, exchange.url));
     this.#lines.set(socket, line);
+  }
+}
+
+/** Stores the response to a cacheable request and delivers it to the requests that wait for it. */
+class ResponseSharer implements ResponseObserver {
+  readonly #request: Recall;
+  readonly #deps: Parts;
+
+  constructor(request: Recall, deps: Parts) {
+    this.#request = request;
+    this.#deps = deps;
+  }
+
+  onReady(): void {
+    this.#deps.queries.close(this.#request);
+  }
+
+  onWritten({ status, headers, body, closesConnection, metric }: WrittenResponse): void {
+    const request = this.#request;
+    const { answers, queries, clock, metrics } = this.#deps;
+    // These responses are not shared. Each waiter gets its own, one after another.
+    if (closesConnection || (body?.length ?? 0) > bytesAtOnceMax) return void queries.answer(request, null);
+    const bytes = body?.bytes ?? null;
+    // Most responses are neither cached nor shared with waiters.
+    if (!queries.isShared(request) && !answers.wants(request, status, bytes)) return;
+    const serialized = wholeAnswer(status, headers, bytes, Math.floor(clock.wallMs() / 1000));
+    if (serialized !== null) answers.keep(request, serialized, metric);
+    const waitsMs = queries.answer(request, serialized);
+    for (const waitedMs of waitsMs) metrics.sample(metric, waitedMs);
+    if (waitsMs.length > 0) metrics.count(queryCounter, waitsMs.length);
   }
 }
 

@@ -5,7 +5,7 @@ import { isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Clock, Logger } from '../../interfaces/index.ts';
 import { invariant } from '../../lib/index.ts';
-import type { ShortCut } from '../cache/fast-path.ts';
+import type { FastPath } from '../cache/fast-path-interface.ts';
 import { textType } from '../response.ts';
 import { addressOf, type Connections, keepAliveTimeoutMs } from './connections.ts';
 import { answerLast } from './lingering-close.ts';
@@ -50,7 +50,7 @@ export class Listeners {
 
   constructor(parts: {
     readonly connections: Connections;
-    readonly shortCut: ShortCut;
+    readonly fastPath: FastPath;
     readonly onUnreadable: (error: Unreadable, socket: Duplex) => void;
     /** null when no listener has TLS. */
     readonly tls: () => TlsOptions | null;
@@ -71,7 +71,7 @@ export class Listeners {
     this.#onRequest = (incoming, response) => {
       if (this.#parts.connections.isRefused(incoming.socket)) this.#tellTooMany(incoming, response);
       else {
-        this.#parts.shortCut.see(incoming, response);
+        this.#parts.fastPath.onParsed(incoming, response);
         pipelining.take(incoming, response);
       }
     };
@@ -169,7 +169,7 @@ export class Listeners {
     );
     // Node.js considers a connection idle even while it waits for a coalesced response.
     server.on('timeout', (socket) => {
-      if (!this.#parts.shortCut.isWaiting(socket)) socket.destroy();
+      if (!this.#parts.fastPath.isWaiting(socket)) socket.destroy();
     });
     server.on('connection', (socket) => {
       socket.once('end', () => {

@@ -1,0 +1,17 @@
+/** The interface between the HTTP server and the fast path, which fast-path.ts implements. */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import type { Exchange, ResponseObserver } from '../exchange.ts';
+import type { ApiRequest } from '../request.ts';
+
+export interface FastPath {
+  /**
+   * The dispatcher calls this before it runs a handler.
+   * @returns an observer if the fast path needs the response, or null.
+   */
+  onRequest(exchange: Exchange, request: ApiRequest): ResponseObserver | null;
+  /** The listener calls this synchronously for each parsed request, so that the fast path can track the parser. */
+  onParsed(incoming: IncomingMessage, response: ServerResponse): void;
+  /** Returns whether the fast path holds a request of this connection, in which case the connection is not idle. */
+  isWaiting(socket: Socket): boolean;
+}
